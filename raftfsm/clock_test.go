@@ -41,8 +41,8 @@ func setAllClocks(c *raftfsmtest.Cluster, offset time.Duration, restart bool) {
 	c.WaitReady()
 }
 
-// The leader's clock jumps by a month. The cluster's time stays correct across a restart and changes of leader, and
-// neither a session nor a TTL expires early or late.
+// The leader's clock jumps by a month. The cluster's time stays within a second of the correct time across a restart
+// and changes of leader. A session and a znode with a TTL both still expire, and neither expires early.
 func TestOneWrongClockDoesNotMoveTheTime(t *testing.T) {
 	tier.Slow(t)
 	const ttl, timeout = 20 * time.Second, 4 * time.Second
@@ -140,8 +140,8 @@ func TestTimeRecoversAfterAllClocksWereWrong(t *testing.T) {
 	}
 }
 
-// The cluster's time is a month ahead of the corrected clock. It stands still while the cluster version is held at 9,
-// and returns to the clock's time after Upgrade.
+// Setting the cluster's time back needs a cluster version above 9. After a clock that was a month ahead is corrected,
+// the time stands still while the version is held at 9, and returns to the clock's time after Upgrade.
 func TestTheTimeIsCorrectedOnlyAfterTheUpgrade(t *testing.T) {
 	plan := newUpgradePlan(1, 9)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -175,7 +175,7 @@ func TestAClockThatWasResetDoesNotSetTheTimeBack(t *testing.T) {
 	})
 }
 
-func TestATTLExpiresOnTimeAfterTheClockWasSetBack(t *testing.T) {
+func TestATTLCreatedAfterTheClockWasSetBackExpiresOnTime(t *testing.T) {
 	const ttl = 20 * time.Second
 	withReapersOn(t, 1, func(t *testing.T, c *reaperCluster) {
 		setAllClocks(c.Cluster, ttl/2, true)

@@ -45,7 +45,7 @@ func TestAppliedCommandsAreReleased(t *testing.T) {
 			f.apply(entryOf(uint64(i+1), 1, 1, 10, commands(entries-i)...))
 		}
 		if kept := inUse() - before; kept > entries*size/4 {
-			t.Errorf("%s: %d MiB are retained after %d entries, want at most a quarter of their size", what, kept>>20, entries)
+			t.Errorf("%s: %d bytes are retained after %d entries, want at most %d", what, kept, entries, entries*size/4)
 		}
 		runtime.KeepAlive(f)
 	}

@@ -43,7 +43,8 @@ func encoded(t *testing.T, s *znode.State) []byte {
 	return b.Bytes()
 }
 
-// The message is logged only if the entry is dated after the member's start, or if the member is already ready.
+// The message that the cluster version was raised is logged only if the entry is dated after the member's start, or if
+// the member is already ready.
 func TestARaisedClusterVersionIsNotLoggedAgainDuringReplay(t *testing.T) {
 	const startedAt = 100
 	for name, tt := range map[string]struct {
@@ -76,7 +77,7 @@ func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 	f.ApplyBatch([]*raft.Log{entryOf(2, 6, 5, 10, p.body)})
 	v := n.progress.latest.Load()
 	if v.state.Zxid != 0 || v.index != 2 || v.term != 6 {
-		t.Errorf("after a stale entry, the zxid is %d at index %d, want 0 at index 2 in term 6", v.state.Zxid, v.index)
+		t.Errorf("after a stale entry, the zxid is %d at index %d in term %d, want 0 at index 2 in term 6", v.state.Zxid, v.index, v.term)
 	}
 	if p.stage != waiting || len(n.outbox.queue) != 1 {
 		t.Errorf("the proposal has stage %d and the outbox holds %d, want it waiting in the outbox", p.stage, len(n.outbox.queue))
@@ -220,6 +221,8 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
+// Restore installs the snapshot's state, index and term. A proposal that was already sent to the leader ends, and an
+// unsent one keeps waiting.
 func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(7, 3, 3, 42, (&command.Command{Txns: []znode.Txn{*putTxn("x")}}).Append(nil))})
@@ -234,7 +237,7 @@ func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 		t.Fatal(err)
 	}
 	if v := m.progress.latest.Load(); v.index != 7 || v.term != 3 || v.state.Zxid != 1 || stages(proposals) != "ew" {
-		t.Errorf("after Restore(), the view is %+v and the stages are %s, want index 7, term 3, zxid 1 and ew", v, stages(proposals))
+		t.Errorf("after Restore(), the view is %+v at zxid %d and the stages are %s, want index 7, term 3, zxid 1 and ew (ended, waiting)", v, v.state.Zxid, stages(proposals))
 	}
 	// The cluster's time continues from that of the snapshot.
 	g.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
@@ -248,6 +251,8 @@ type readCloser struct{ *bytes.Reader }
 
 func (readCloser) Close() error { return nil }
 
+// A caller that waits for a zxid or a log index wakes when exactly that position has been applied, or gets nil when its
+// context expires. No waiter stays registered afterwards.
 func TestProgressWakesOnlyWaitersWhoseTargetIsReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &progress{}
@@ -300,11 +305,13 @@ func TestProgressWakesOnlyWaitersWhoseTargetIsReached(t *testing.T) {
 			}
 		}
 		if len(p.byZxid)+len(p.byIndex) != 0 {
-			t.Error("waiters are still registered after all have returned")
+			t.Errorf("%d zxid waiters and %d index waiters are registered after all have returned, want none", len(p.byZxid), len(p.byIndex))
 		}
 	})
 }
 
+// After random pushes and removals, a waiter's slot field is its position in the heap, and wake(50) wakes and removes
+// exactly the waiters whose target is at most 50.
 func TestTheWaiterHeapTracksSlotsAndWakesOnlyDueWaiters(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	var q waiters
@@ -328,7 +335,7 @@ func TestTheWaiterHeapTracksSlotsAndWakesOnlyDueWaiters(t *testing.T) {
 		select {
 		case <-w.woken:
 			if w.at > 50 || w.slot != -1 {
-				t.Errorf("wake(50) woke the waiter for %d, want only waiters up to 50, each removed from the heap", w.at)
+				t.Errorf("wake(50) woke the waiter for %d and left its slot at %d, want a target up to 50 and slot -1", w.at, w.slot)
 			}
 		default:
 			if w.at <= 50 {
@@ -372,6 +379,8 @@ func TestASnapshotIsRequestedWhenTheLogOutgrowsTheLimitAndTheState(t *testing.T)
 	}
 }
 
+// Trailing entries are those that stay in the log after a snapshot. Fewer are kept if they are large, within the bounds
+// MinTrailingLogs and MaxTrailingLogs.
 func TestTheNumberOfTrailingEntriesDependsOnTheirSize(t *testing.T) {
 	tests := []struct {
 		entries, bytes int64

@@ -135,7 +135,8 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 	})
 }
 
-// The member asks for a restart only after the stall has lasted for some time. Its level is then Stalled, not Sick.
+// A single member whose Apply is stuck reports CauseApplyStuck. Ten seconds later its level is Stalled and it asks for
+// a restart. It becomes healthy once Apply continues.
 func TestASingleMemberWithAStuckApplyReportsAStallUntilItRecovers(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
 		w.applyDelay[0].Store(int64(time.Hour))
@@ -169,7 +170,8 @@ func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
 	})
 }
 
-// The heartbeats of the members differ while HOLT_HEARTBEAT is changed with a rolling restart.
+// Reachable stays true on a leader whose followers have a heartbeat timeout four times as long as its own. The timeouts
+// differ while HOLT_HEARTBEAT is changed with a rolling restart.
 func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 	attach := func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Heartbeat: time.Duration(1+3*min(i, 1)) * raftfsm.DefaultHeartbeat}
@@ -187,6 +189,8 @@ func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 	})
 }
 
+// If Apply is stuck on every member, or the followers cannot open any connection, a member reports that it is
+// unhealthy, but no election starts.
 func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
 	for name, inject := range map[string]func(w *faultCluster, leader int){
 		"every Apply is stuck": func(w *faultCluster, _ int) {
@@ -279,7 +283,7 @@ func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
 
 // Two of three members run an older version. The cluster stays healthy and expires an abandoned session. When Apply
 // gets stuck on the newer member, that member becomes sick and an older one leads.
-func TestHealthWorksBesideOlderMembers(t *testing.T) {
+func TestHealthChecksWorkBesideMembersOfAnOlderVersion(t *testing.T) {
 	for name, leads := range map[string]bool{"as the leader": true, "as a follower": false} {
 		t.Run(name, func(t *testing.T) {
 			withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {

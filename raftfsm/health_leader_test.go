@@ -55,6 +55,8 @@ func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 	}
 }
 
+// A member that cannot add log entries is made the leader six times. Each time, a write through another member succeeds
+// within healthBound.
 func TestAStuckLeaderResignsQuicklyEachTime(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		stuck, other := w.Followers()[0], w.Leader()
@@ -117,6 +119,8 @@ func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
 	})
 }
 
+// A leader whose new entries Raft refuses must resign, but it can still forward writes to its successor. A write
+// through it succeeds, and no member logs that it sends its clients away.
 func TestAFormerLeaderThatCanForwardKeepsItsClients(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		stuck := w.Leader()

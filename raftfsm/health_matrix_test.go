@@ -200,8 +200,10 @@ func matrixFaults() []matrixFault {
 	return faults
 }
 
-// The links of a leader fail towards all members. Those of a follower or an observer fail towards the leader only, so
-// that it still reaches healthy members.
+// The leader, a follower or an observer gets one fault of its disk, Apply, clock or links. Writes must succeed again
+// within healthBound, a client that moves to another member keeps its session and sees new writes, and all members
+// recover when the fault ends. Benign faults cause no election. A leader's links fail towards all members, and those of
+// other members only towards the leader.
 func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
 	tier.Slow(t)
 	for _, role := range []string{"leader", "follower", "observer"} {

@@ -61,6 +61,8 @@ func TestAMemberThatFallsEverFurtherBehindIsSickUntilItHasCaughtUp(t *testing.T)
 	}
 }
 
+// If every sync takes three seconds, the member's health level changes only once. It does not return to healthy each
+// time that a sync completes.
 func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 	const sync = 3 * time.Second
 	levels, times := runJudge(time.Minute, func(now time.Duration, commit uint64, o *observation) {
@@ -93,6 +95,8 @@ func TestThePaceIsTheLongestRecentWait(t *testing.T) {
 	}
 }
 
+// A follower stays healthy while one append waits for seven seconds, if the leader reports that its own disk needs a
+// second for each sync.
 func TestAnAppendThatWaitsForTheJournalIsNoStallOnEquallySlowDisks(t *testing.T) {
 	const sync = time.Second
 	j := newJudge(DefaultHeartbeat)

@@ -204,6 +204,8 @@ func (w *faultCluster) checkStableUnderLargeWrites() {
 	}
 }
 
+// The leader reaches only a bare quorum, and a further fault then keeps it from committing. Writes must resume in time,
+// no more elections follow, and a renewed session survives.
 func TestAPartlyCutOffLeaderYieldsToAHealthyMajority(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
@@ -241,6 +243,8 @@ func TestAPartlyCutOffLeaderYieldsToAHealthyMajority(t *testing.T) {
 	}
 }
 
+// The leader reaches only a bare quorum, and so many disks or members fail that no other leader would do better. It
+// does not resign, and no election starts.
 func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 	tier.Slow(t)
 	type fault func(w *faultCluster, i int)
@@ -284,8 +288,9 @@ func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 	}
 }
 
-// A write succeeds although the leader's disk hangs and it reaches only one follower. An older member cannot relay the
-// leader's test of a possible successor, so the leader stops its heartbeats as a last resort.
+// A write succeeds although the leader's disk hangs, it reaches only one follower, and both followers run a version
+// without health checks. The leader cannot ask them who would be a better leader, so it stops its heartbeats as a last
+// resort.
 func TestAPartlyCutOffLeaderWithAHungDiskGivesWayBesideOlderMembers(t *testing.T) {
 	tier.Slow(t)
 	withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {
@@ -320,7 +325,9 @@ func TestAFollowerTakesOverFromAPartlyCutOffLeader(t *testing.T) {
 	}
 }
 
-func TestABadLinkDoesNotCauseRepeatedElections(t *testing.T) {
+// The link between the leader and one follower loses large packets, and every other voter has a fault of its own. The
+// term stays the same while all running members send large writes.
+func TestALossyLinkCausesNoElectionIfNoBetterLeaderIsAvailable(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
 		name   string

@@ -291,7 +291,9 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 	}
 }
 
-func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
+// For several seeds, concurrent clients read and write during random faults. The Porcupine checker must find the
+// recorded operations linearizable.
+func TestOperationsDuringRandomFaultsAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	for _, seed := range tier.Seeds(t, historySeeds) {
@@ -299,7 +301,8 @@ func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
 	}
 }
 
-// This further seed keeps the guarantee among the quick tests.
+// The reads and writes that concurrent clients record during random faults (a "history" to the Porcupine checker) are
+// linearizable. This test runs one seed, so that the quick tests also cover the guarantee.
 func TestOneHistoryWithFaultsIsLinearizable(t *testing.T) { checkHistoryWithFaults(t, historySeeds+1) }
 
 func checkHistoryWithFaults(t *testing.T, seed uint64) {
@@ -352,7 +355,8 @@ func TestTheLinearizabilityCheckerDetectsStaleReads(t *testing.T) {
 	t.Error("the checker accepted local reads as linearizable for every seed, want a violation")
 }
 
-// The model is checked against a few histories with obvious verdicts.
+// The znode model that the linearizability tests use gives the expected verdict for six handwritten sequences of
+// operations.
 func TestTheModelAcceptsOnlyLinearizableHistories(t *testing.T) {
 	op := func(call, ret int64, in input, out output) porcupine.Operation {
 		return porcupine.Operation{Input: in, Output: out, Call: call, Return: ret}

@@ -19,8 +19,9 @@ import (
 // selfRepairLimit is how long after the end of all faults a write must succeed.
 const selfRepairLimit = 40 * time.Second
 
-// The other seeded tests restart members before they check the cluster, which repairs any fault that is only in memory. This
-// one starts only members that have exited, and ends by making each member lead.
+// Random faults strike during leadership transfers, removals, demotions and restores. Afterwards writes resume, and
+// each voter can be made the leader. Running members are never restarted, because that would hide a fault that is only
+// in memory.
 func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 	tier.Slow(t)
 	var longest time.Duration
@@ -305,7 +306,7 @@ func (m maintenance) checkWrites(members []int, repair, maxGap time.Duration) {
 	time.Sleep(repair)
 	for begun := time.Now(); time.Since(begun) < 2*maxGap; time.Sleep(100 * time.Millisecond) {
 		if gap := time.Since(*latest.Load()); gap > maxGap {
-			m.t.Fatalf("no write has succeeded for %v\n%s%s", gap, m.Describe(), m.describeHealth())
+			m.t.Fatalf("no write has succeeded for %v, want at most %v\n%s%s", gap, maxGap, m.Describe(), m.describeHealth())
 		}
 	}
 }

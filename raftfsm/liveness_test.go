@@ -154,8 +154,8 @@ func TestFailedLeadershipTransfersDoNotBlockWrites(t *testing.T) {
 	})
 }
 
-// A former leader keeps pooled connections to the others. They are dead after those members restart, and must not
-// cost it an election each.
+// A former leader's pooled connection to a member is dead after that member restarts. When the current leader then
+// crashes, a write through the former leader must still succeed within one heartbeat timeout.
 func TestStaleConnectionsDoNotDelayAnElection(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, next, lagging := c.Leader(), c.Followers()[0], c.Followers()[1]
@@ -191,8 +191,8 @@ func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 	})
 }
 
-// A snapshot that becomes due early in the replay of a long log finishes only after the replay, and covers only the
-// start of the log. Another must follow even if nothing more is written.
+// While a slow snapshot is being written, enough entries arrive to make another one due. That second snapshot is taken
+// although nothing more is written.
 func TestSnapshotThatBecomesDueDuringAnotherIsTaken(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Disk(0).SlowSnapshots(10 * time.Second)

@@ -155,7 +155,7 @@ func TestAMemberRemovedDuringAPartitionLearnsOfItAndCausesNoElection(t *testing.
 }
 
 // Each concurrent addition either takes effect as requested, or is refused because another change is in progress.
-func TestConcurrentMembershipChangesAreAppliedOneAtATime(t *testing.T) {
+func TestConcurrentAdditionsEitherTakeEffectOrAreRefused(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := startWritersEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)

@@ -53,7 +53,7 @@ func wantUp(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
 	for _, i := range members {
 		if err := c.Fatal(i); err != nil || c.Node(i) == nil {
-			t.Errorf("%s has stopped: %v", c.Name(i), err)
+			t.Errorf("%s is down or has failed (fatal error: %v), want it running", c.Name(i), err)
 		}
 	}
 }
@@ -82,8 +82,8 @@ func TestAFollowerWithADivergedStateStops(t *testing.T) {
 	})
 }
 
-// A leader with corrupt data commits the verdict that stops it. Another member takes over, and no acknowledged write is
-// lost.
+// A leader whose state digest differs from the majority's stops with ErrDiverged. Another member takes over, and no
+// acknowledged write is lost.
 func TestALeaderWithADivergedStateStops(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()

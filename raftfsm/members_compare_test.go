@@ -45,8 +45,9 @@ func TestADigestIsTakenAtThePositionOfTheMark(t *testing.T) {
 	}
 }
 
-// No state digest is recorded for a mark command that is in a stale entry or names an unknown digest version. A verdict
-// for which the member has no digest neither stops it nor counts as an agreement.
+// A mark is the command that makes each member record a digest of its state, and a verdict announces the majority's
+// digest. A mark in a stale entry or with an unknown digest version records nothing. A verdict for which the member has
+// no digest neither stops it nor counts as an agreement.
 func TestStaleMarksAndUnknownDigestVersionsAreIgnored(t *testing.T) {
 	f, _, fatalErr := newHaltableFSM()
 	f.ApplyBatch([]*raft.Log{
@@ -92,8 +93,9 @@ func TestRecordedDigestsAreBoundedAndClearedByARestore(t *testing.T) {
 	}
 }
 
-// A verdict that matches the member's state digest is recorded. One that differs halts the member with ErrDiverged. A
-// halted member applies nothing, completes no proposals and takes no snapshot of its wrong state.
+// A verdict is the command that announces the majority's state digest. A verdict that matches the member's state digest
+// is recorded. One that differs halts the member with ErrDiverged. A halted member applies nothing, completes no
+// proposals and takes no snapshot of its wrong state.
 func TestAMemberThatDiffersStops(t *testing.T) {
 	f, n, fatalErr := newHaltableFSM()
 	p := startAll(t, n.proposals, 1)[0]
@@ -123,7 +125,8 @@ func TestAMemberThatDiffersStops(t *testing.T) {
 	}
 }
 
-// A command from a later version is not corruption. The member reports that it is too old.
+// A command that the member's version does not know halts it with ErrTooOld. Without a callback for fatal errors, Apply
+// panics with that error.
 func TestAMemberThatIsTooOldStops(t *testing.T) {
 	for _, version := range []uint8{1, command.LogVersion} {
 		for _, body := range [][]byte{{200, 1, 2, 3}, markBody(1)} {
@@ -132,7 +135,7 @@ func TestAMemberThatIsTooOldStops(t *testing.T) {
 			f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"), body)})
 			old := body[0] == 200 || version == 1
 			if errors.Is(*fatalErr, ErrTooOld) != old || errors.Is(*fatalErr, command.ErrTooNew) != old || f.halted != old {
-				t.Errorf("version %d, command kind %d: the fatal error is %v, want a halt with ErrTooOld: %t", version, body[0], *fatalErr, old)
+				t.Errorf("version %d, command kind %d: the fatal error is %v and halted = %t, want a halt with ErrTooOld and ErrTooNew: %t", version, body[0], *fatalErr, f.halted, old)
 			}
 		}
 	}

@@ -105,7 +105,7 @@ func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 
 // After a single-member cluster has grown, its first member has the same leader lease as the others. It therefore keeps
 // leading, in the same term, while every sync takes 60 ms.
-func TestTheFounderOfAGrownClusterHasTheNormalLeaderLease(t *testing.T) {
+func TestTheFirstMemberOfAGrownClusterKeepsLeadingWithSlowDisks(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 2 {
 			waitVoter(c, join(t, c, 0, true))
@@ -220,7 +220,7 @@ func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 					t.Errorf("the writers got errors %v, want none", w.errs)
 				}
 				if !c.Node(i).IsMember() || !c.Node(i).Ready() {
-					t.Error("the promoted member does not report that it is a member and ready")
+					t.Errorf("after the promotion, IsMember() = %t and Ready() = %t, want both true", c.Node(i).IsMember(), c.Node(i).Ready())
 				}
 			})
 		})
@@ -368,8 +368,8 @@ func TestAWipedMemberDoesNotVoteForARemovedMember(t *testing.T) {
 	})
 }
 
-// The first member is the only one in the initial configuration, which it receives again when it rejoins with an empty
-// disk.
+// The member that bootstrapped a cluster alone is removed, and rejoins with an empty disk. It causes no election,
+// although the first entries that it receives list it as the only voter.
 func TestAFounderThatRejoinsWithAnEmptyDiskDoesNotElectItself(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 300 { // These entries take several appends, and precede the other members' additions.
@@ -408,7 +408,7 @@ func TestAFounderThatRejoinsWithAnEmptyDiskDoesNotElectItself(t *testing.T) {
 	})
 }
 
-func TestAPendingPromotionIsListedAsAFailureUntilItCompletes(t *testing.T) {
+func TestAnOverduePromotionIsLoggedAndLeavesNoFailureOnceItCompletes(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.AddHost()
 		addMember(t, c, 0, c.Spec(i, true))

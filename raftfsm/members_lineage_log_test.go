@@ -9,8 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A lineage identifies one history of a cluster. The first lineage in the log counts as committed if it was applied
-// before a clean shutdown, or is followed by a write or by more entries of one term than can be in flight.
+// A lineage is the ID that distinguishes a cluster from a rebuilt one. The first lineage in the log counts as committed
+// if it was applied before a clean shutdown, or is followed by a write or by more entries of one term than can be in
+// flight.
 func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 	for name, tt := range map[string]struct {
 		terms             []uint64 // of the entry with the lineage and of the later ones
@@ -44,8 +45,8 @@ func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 	}
 }
 
-// A lineage identifies one history of a cluster. Each of the five Raft RPCs is refused only if the sender's lineage
-// differs from the receiver's.
+// A lineage is the ID that distinguishes a cluster from a rebuilt one. Each of the five Raft RPCs is refused if the
+// sender's lineage differs from the receiver's, and passes if they are equal.
 func TestEveryKindOfRequestFromAnotherLineageIsRefused(t *testing.T) {
 	member := func(l znode.Lineage) *Node {
 		n := &Node{progress: new(progress), opened: make(chan struct{})}

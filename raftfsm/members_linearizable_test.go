@@ -80,7 +80,8 @@ func changeMembersRandomly(ctx context.Context, c *raftfsmtest.Cluster, rng *ran
 	return changes
 }
 
-// Histories stay linearizable while members are added, removed, demoted and promoted, transfer leadership, and fail.
+// The recorded reads and writes of concurrent clients are linearizable while members are added, removed, demoted and
+// promoted, transfer leadership, and fail.
 func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)

@@ -104,9 +104,9 @@ func (g *grownCluster) reports(problem string) bool {
 	return slices.ContainsFunc(g.Failures(), func(f background.Failure) bool { return strings.Contains(f.Problem, problem) })
 }
 
-// Founders restart with empty disks and form a second cluster while the members with the data are down. When those
-// return, the founders stop serving, and both sides report the conflict. The founders get the original data after they
-// are wiped.
+// Founders are the members that bootstrapped a cluster. Founders restart with empty disks and form a second cluster
+// while the members with the data are down. When those return, the founders stop serving, and both sides report the
+// conflict. The founders get the original data after they are wiped.
 func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -154,8 +154,9 @@ func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 	}
 }
 
-// An emptied founder forms a second cluster, adds an observer, and stops serving when the first cluster returns. The
-// first cluster does not know that observer, but its linearizable reads and writes must fail too.
+// A founder is a member that bootstrapped the cluster. An emptied founder forms a second cluster, adds an observer, and
+// stops serving when the first cluster returns. The first cluster does not know that observer, but its linearizable
+// reads and writes must fail too.
 func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.crash(1, 2)
@@ -173,7 +174,8 @@ func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 	})
 }
 
-// The founders elect no leader, and report the members that contacted them, even after those have stopped. They
+// The three members that bootstrapped a cluster (its founders) restart with empty disks, and two members that joined
+// later contact them. The founders elect no leader, and report those two members even after both have stopped. They
 // bootstrap after another restart.
 func TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem(t *testing.T) {
 	withGrownCluster(t, 3, 5, func(t *testing.T, g *grownCluster) {
@@ -197,9 +199,9 @@ func TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem(t *testing.T) {
 	})
 }
 
-// Two emptied founders elect a leader just before the three members with the data return. Those three must keep running
-// with their data. The first leader of a new cluster has no lineage until it has waited for the reports of the silent
-// members.
+// Two of the initial members restart with empty disks and elect a leader just before the three members with the data
+// return. Those three must keep their data and accept writes, even in the first moments of the new cluster, when it has
+// no lineage ID to tell it apart.
 func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 	tier.Slow(t)
 	for _, delay := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond, 900 * time.Millisecond} {
@@ -219,8 +221,9 @@ func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 	}
 }
 
-// An emptied founder keeps accepting writes if the old members return without a quorum, or if it already has restored
-// data, a longer history or a new voter. It reports an old quorum that counts it as a voter, until that quorum stops.
+// The member that bootstrapped a cluster restarts with an empty disk. It keeps accepting writes if the old members
+// return without a quorum, or if it already has restored data, more writes than they have, or a new voter. It reports
+// an old quorum that counts it as a voter, until that quorum stops.
 func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
@@ -270,8 +273,8 @@ func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	}
 }
 
-// The old cluster still counts the emptied founder as a voter. The founder stays healthy, loads its seed (its initial
-// data), and accepts a write.
+// The member that bootstrapped a cluster restarts with an empty disk and a seed (initial data to load). Although the
+// old cluster still counts it as a voter, it stays healthy, loads the seed and accepts a write.
 func TestAFounderThatAwaitsItsSeedDoesNotYieldToTheOldCluster(t *testing.T) {
 	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
@@ -289,8 +292,8 @@ func TestAFounderThatAwaitsItsSeedDoesNotYieldToTheOldCluster(t *testing.T) {
 	})
 }
 
-// The old cluster still counts two emptied founders as voters. One has initial data to load, so the other stays
-// healthy.
+// Two of the initial members restart with empty disks and form a new cluster. One has a seed (initial data to load), so
+// the other stays healthy when the old cluster, which counts both as voters, returns.
 func TestAFounderDoesNotYieldToTheOldClusterWhileAnotherHasASeed(t *testing.T) {
 	withGrownCluster(t, 3, 5, func(t *testing.T, g *grownCluster) {
 		g.crash(2, 3, 4)
@@ -306,8 +309,9 @@ func TestAFounderDoesNotYieldToTheOldClusterWhileAnotherHasASeed(t *testing.T) {
 	})
 }
 
-// The cluster shrinks to m0. While m0 is down, the removed founders start empty, and their seed gives them the higher
-// zxid. When m0 returns, it keeps its data, and the conflict is reported.
+// The cluster shrinks to m0. While m0 is down, the two removed members start empty and load a seed (initial data),
+// which gives them the higher zxid. When m0 returns, also configured with a seed, it keeps its data, and the conflict
+// is reported.
 func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
 	withGrownCluster(t, 3, 3, func(t *testing.T, g *grownCluster) {
 		for _, i := range []int{1, 2} {
@@ -334,8 +338,8 @@ func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
 	})
 }
 
-// The founder that comes last is dialed by a member that has joined in the meantime. It still catches up and accepts a
-// write, and does not report a lost data directory.
+// One of the three initial members (founders) first starts after an observer has joined. It catches up and accepts a
+// write, and does not take the observer's connections as a sign that it has lost its data directory.
 func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listen := func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Listen: raftfsm.ListenTime} }
@@ -354,7 +358,8 @@ func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 	})
 }
 
-// An old member without a quorum contacts a rebuilt founder. The founder keeps serving, and warns until the calls stop.
+// One of two voters restarts with an empty disk as a new cluster. The other, which now has no quorum, keeps contacting
+// it. The new cluster accepts writes, and warns of a possible second cluster until the old member stops.
 func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
 	withGrownCluster(t, 1, 2, func(t *testing.T, g *grownCluster) {
 		const warning = "this may be a second cluster"

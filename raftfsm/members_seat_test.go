@@ -105,6 +105,8 @@ func TestASoleVoterRestartsAlthoughNoAddedMemberRuns(t *testing.T) {
 	})
 }
 
+// After a member has moved, CheckAddress accepts its new address. It fails for a wrong port, for another member's
+// address, and if a firewall blocks the leader or all other voters.
 func TestCheckAddressFailsUnlessTheVotersReachTheMemberThere(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()

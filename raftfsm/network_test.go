@@ -65,7 +65,9 @@ func countRoundTrips(t *testing.T, c *raftfsmtest.Cluster, member int) (counts r
 	return counts
 }
 
-// The counts are measured in virtual time, so they depend on the protocol alone. A busy request overlaps with many others.
+// The mean latency of linearizable reads and of writes, counted in network round trips, is at most 10% above the
+// table's value for each cluster layout. Time is virtual, so the counts depend on the protocol alone. A busy request
+// overlaps with many others.
 func TestReadsAndWritesTakeFewRoundTrips(t *testing.T) {
 	atLeader := roundTrips{read: 1, busyRead: 1, readBesideWrites: 1, write: 1, busyWrite: 1.7}
 	atVoterOfThree := roundTrips{read: 1, busyRead: 1, readBesideWrites: 1, write: 2, busyWrite: 2.7}

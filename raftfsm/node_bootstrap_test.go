@@ -24,7 +24,7 @@ func TestAFirstStartThatDiedHalfwayIsFinishedByTheNext(t *testing.T) {
 			mustPropose(t, c, 0, znode.PutOp(path("/a"), "b"))
 			c.Restart(0)
 			if s := c.Converge(); data(s, "/a") != "b" {
-				t.Errorf("the write to /a was lost after a restart")
+				t.Errorf("with %d members, /a holds %q after a restart, want b", members, data(s, "/a"))
 			}
 		})
 	}

@@ -9,7 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The library gives a member minutes to install a large snapshot. A leader that is stopped must not wait that long.
+// A leader stops within five seconds although a follower froze while receiving its snapshot. The Raft library would
+// wait minutes for that transfer.
 func TestALeaderThatStopsDoesNotWaitForAMemberThatHangs(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, hangs := c.Leader(), c.Followers()[0]

@@ -161,7 +161,7 @@ func checkRecoveredMember(t *testing.T, dir string, plan RecoveryPlan, want *zno
 		t.Fatal(err)
 	}
 	if s.Zxid != plan.Lifted || s.Time < want.Time || s.History.Floor() != plan.Lifted || s.History.Len() != 0 {
-		t.Errorf("zxid %d, time %d, history from %d; want zxid %d, time %d", s.Zxid, s.Time, s.History.Floor(), plan.Lifted, want.Time)
+		t.Errorf("zxid %d, time %d, event buffer from zxid %d with length %d; want zxid %d, time at least %d, and an empty buffer from that zxid", s.Zxid, s.Time, s.History.Floor(), s.History.Len(), plan.Lifted, want.Time)
 	}
 	if got, want := treeOf(s), treeOf(want); got != want {
 		t.Errorf("the recovered tree is %.200s, want %.200s", got, want)

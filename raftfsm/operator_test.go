@@ -292,8 +292,8 @@ func (o *operator) shift(seed uint64, grants *atomic.Int64) []porcupine.Operatio
 	return h.ops
 }
 
-// Clients read, write and take a lock while a simulated operator performs random maintenance. The histories before and
-// after a restore must each be linearizable.
+// Clients read, write and take a lock while a simulated operator copies, moves, replaces and upgrades members during
+// faults. The lock never has two holders, and the operations recorded before and after a restore are each linearizable.
 func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.Seeds(t, operatorSeeds) {

@@ -78,8 +78,8 @@ func TestConnectionsThatBreakUnderLoadCostNoWrite(t *testing.T) {
 	})
 }
 
-// The leader has queued frames when their connection breaks. Frames after the barrier must never be proposed, because
-// their commands are sent again.
+// A follower's connection breaks while the leader still has frames of its forwarded writes queued. The follower sends
+// those writes again, and each must succeed and be applied exactly once.
 func TestQueuedFramesOfABrokenConnectionAreNotAppliedTwice(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]

@@ -98,8 +98,8 @@ func (l *batchClient) check(t *testing.T, s *znode.State) {
 	}
 }
 
-// Leaders crash, are partitioned and transfer leadership while batches are abandoned and resent. Each line is applied
-// once and in order, and every member returns the result of its first application.
+// Clients resend batches of creates with idempotency keys while leaders crash, are partitioned and transfer leadership.
+// Each create is applied once and in order, and its client receives the name of the znode that it created.
 func TestResentBatchesAreAppliedOnceAndInOrder(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -158,7 +158,7 @@ func TestResentBatchesAreAppliedOnceAndInOrder(t *testing.T) {
 				}
 				t.Logf("acknowledged %v, replayed %v, unknown batches %v", acknowledged, replayed, unknown)
 				if slices.Max(replayed) == 0 || slices.Min(acknowledged) < 20 {
-					t.Error("the workload was too light, want at least one replay, and 20 lines per client")
+					t.Errorf("the clients had %v replayed and %v acknowledged creates, want at least one replay, and 20 creates per client", replayed, acknowledged)
 				}
 			})
 		})

@@ -12,8 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A follower whose connection to a partitioned leader is full may become the next leader. It must not block on that
-// connection.
+// Both followers fill their connections to an isolated leader with large writes. The one that is elected next must
+// serve a linearizable read within a second, without blocking on that connection.
 func TestAFullConnectionToALostLeaderDoesNotHoldUpTheNext(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {

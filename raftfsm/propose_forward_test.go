@@ -42,8 +42,9 @@ func newForwardingNode(t *testing.T) (n *Node, frames chan []byte) {
 	return n, frames
 }
 
-// An entry of a later term is applied after the role is read but before the proposal is marked as sent. Without a
-// further check, the proposal would never be retried.
+// If the member has already applied an entry of a later term, forward sends nothing and leaves the proposal queued. It
+// sends the proposal once it is called with the current term. A proposal sent in the outdated term would never be
+// retried.
 func TestAProposalIsNotForwardedInAnOutdatedTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, frames := newForwardingNode(t)
@@ -68,7 +69,7 @@ func TestAProposalIsNotForwardedInAnOutdatedTerm(t *testing.T) {
 	})
 }
 
-// A truncated frame yields no partial command, even though it comes from another member.
+// A frame with two forwarded commands yields both. If it is truncated, it yields at most one.
 func TestATruncatedFrameYieldsOnlyCompleteCommands(t *testing.T) {
 	n, _ := withProposals(t)
 	good := binary.AppendUvarint(nil, 5)

@@ -10,7 +10,7 @@ import (
 )
 
 // A transaction at the legacy limits on ops, path length and data can be forwarded, even with the most tags on each op.
-func TestTheLargestTransactionGoesThroughAFollower(t *testing.T) {
+func TestATransactionAtTheLegacyLimitsIsForwardedByAFollower(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
 		name := "/" + strings.Repeat("x", znode.LegacyPathBytes-6)

@@ -42,6 +42,9 @@ func handoverTime(t *testing.T, c *raftfsmtest.Cluster, delay time.Duration) tim
 	return time.Since(start) / handovers
 }
 
+// Two writes imitate each handover of a contended lock: the former holder queues again, and the next one releases
+// shortly afterwards. The leader must batch them, so that a handover takes on average at most 1.5 times as long as one
+// log entry.
 func TestPassingALockToTheNextWaiterTakesAboutOneLogEntry(t *testing.T) {
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {
 		if got, want := handoverTime(t, c, entry/4), entry*3/2; got > want {
@@ -50,9 +53,9 @@ func TestPassingALockToTheNextWaiterTakesAboutOneLogEntry(t *testing.T) {
 	})
 }
 
-// The leader lingers, that is, it delays an entry to wait for another write. If that write comes too late, a handover
-// still takes only about two entries.
-func TestDelayingAnEntryForALateWriteDoesNotSlowALockDown(t *testing.T) {
+// The leader may delay an entry to batch the two writes of a simulated lock handover. If the second write comes too
+// late for that, a handover takes on average at most 2.2 times as long as one log entry.
+func TestALockHandoverWithALateWriteTakesAboutTwoLogEntries(t *testing.T) {
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {
 		if got, want := handoverTime(t, c, entry*9/10), entry*22/10; got > want {
 			t.Errorf("a handover took %v, want at most %v", got, want)

@@ -107,7 +107,8 @@ func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
 	})
 }
 
-// An older member cannot say whether its clients are waiting, so the leader tells it of each commit at once.
+// A follower at log version 7 cannot say whether its clients are waiting, so the leader tells it of each commit at
+// once. After the follower is upgraded, the notice at the end of a burst of writes is delayed.
 func TestCommitNoticesToAnOlderFollowerAreNotDeferredUntilItIsUpgraded(t *testing.T) {
 	var versions [3]atomic.Uint32
 	for i := range versions {

@@ -10,9 +10,9 @@ import (
 	"holt/tests/tier"
 )
 
-// Raft immediately rejects the proposals of a leader that starts a transfer before it has proposed anything. The leader
-// must pause before retrying, even with forwarded writes waiting. A busy loop would waste CPU, flood the log and, in
-// this test, stop virtual time.
+// Raft refuses new entries during a leadership transfer, and the leader must pause before it retries. During repeated
+// transfers under load, the members read the clock (once per attempt) at most 100 times at one virtual instant, and no
+// write is lost. A busy loop would waste CPU and flood the log.
 func TestALeaderThatIsRefusedWaitsBeforeItTriesAgain(t *testing.T) {
 	tier.Slow(t)
 	const most = 100 // clock reads at one instant; each attempted entry reads the clock once

@@ -127,7 +127,7 @@ func TestABarrierRequeuesItsProposalsOnceItsIndexIsApplied(t *testing.T) {
 		t.Fatalf("addBarrier() requeued %d proposals before its index was applied, want 0", len(got))
 	}
 	if !ps.anySent(attempt{3, 2}) || ps.anySent(attempt{4, 2}) {
-		t.Error("anySent() is wrong, want true for attempt {3 2} and false for {4 2}")
+		t.Errorf("anySent() = %t for attempt {3 2} and %t for {4 2}, want true and false", ps.anySent(attempt{3, 2}), ps.anySent(attempt{4, 2}))
 	}
 	if got := ps.answerAll([]answer{{all[0].seq, []*znode.Result{{}}}}, 9); len(got) != 0 {
 		t.Fatalf("%d proposals were requeued one entry before the barrier, want 0", len(got))
@@ -309,7 +309,7 @@ func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 	}
 	e = o.gather(5)
 	if len(e.own) != 44 || len(e.commands) != 144 || o.held != nil {
-		t.Errorf("the second entry has %d local proposals and %d commands, want 44 and 144", len(e.own), len(e.commands))
+		t.Errorf("the second entry has %d local proposals and %d commands, and a bundle is held back: %t; want 44, 144 and false", len(e.own), len(e.commands), o.held != nil)
 	}
 	o.barriers.add(&barrierRequest{attempt: attempt{5, 1}, origin: 99})
 	o.bundles <- bundleOf(5, 2, 10, &refused) // refused, because it follows its connection's barrier

@@ -44,7 +44,8 @@ func requireWriteWithout(t *testing.T, c *raftfsmtest.Cluster, follower int) {
 	}
 }
 
-// At 800 writes a second, the leader commits 120 entries in each round trip to the distant member.
+// At 800 writes a second, a member with a round trip of 150 ms stays ready and applies each entry within half a second
+// of its commit.
 func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
 	tier.Slow(t)
 	for name, observers := range map[string]int{"voter": 0, "observer": 1} {
@@ -67,7 +68,9 @@ func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
 	}
 }
 
-func TestAMemberCatchesUpAsFastAsItsLinkAllows(t *testing.T) {
+// A member that missed 4,000 entries (about 700 KB) catches up within 25 round trips on a distant link, and within 40
+// seconds at 20 KB/s. It can then form a quorum with the leader.
+func TestAMemberCatchesUpInTimeOverADistantOrSlowLink(t *testing.T) {
 	const entries = 4000 // about 700 KB
 	for _, tt := range []struct {
 		name    string

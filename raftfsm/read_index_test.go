@@ -133,6 +133,8 @@ func (c *waitCountingContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
+// A linearizable read on an isolated follower waits without polling (at most five waits), and succeeds after the
+// partition heals.
 func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, follower := c.WaitReady(), c.Followers()[0]
@@ -237,8 +239,10 @@ func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) 
 	}
 }
 
-// A follower pauses just after it has read its term for a request, and meanwhile applies the entries of a new leader. The old
-// leader knows nothing of that and responds with its own index, which the follower must not take for a rolled-back log.
+// A linearizable read succeeds, and its member keeps running, even if a deposed leader supplies an outdated read index.
+// A follower pauses just after it has read its term for a request, and meanwhile applies the entries of a new leader.
+// The old leader knows nothing of that and responds with its own index, which the follower must not take for a
+// rolled-back log.
 func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(time.Second) // All connections open in this time.
@@ -274,8 +278,9 @@ func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
 	})
 }
 
-// Rounds end as soon as the near voter responds, so they can be more frequent than the other voter's link can carry. Their
-// requests must not pile up on that link, because the reads depend on it once the near voter has crashed.
+// One voter has a link of 8 KB/s. Each of 3,000 linearizable reads on the leader takes at most 500 ms, and so does a
+// read just after the other follower has crashed. Requests to confirm the leader must therefore not pile up on the slow
+// link.
 func TestManyReadsLeaveNoBacklogOnTheSlowLinkOfAVoter(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Network: raftfsmtest.Network{RoundTrip: 5 * time.Millisecond}}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, near, slow := c.Leader(), c.Followers()[0], c.Followers()[1]

@@ -280,8 +280,8 @@ func (c *reaperCluster) handOver(leader int) {
 	c.WaitLeader(leader)
 }
 
-// A partitioned leader proposes deletions based on its stale state. They arrive long after newer leaders have
-// invalidated them.
+// An isolated leader proposes to delete expired znodes. Meanwhile clients of the new leader update them, recreate them
+// or add children. After the partition heals, those deletions are rejected, and only the untouched znode is gone.
 func TestADeposedLeadersOutdatedDeletionsAreRejected(t *testing.T) {
 	const ttl = linger // so that all are due together
 	withReapers(t, func(t *testing.T, c *reaperCluster) {

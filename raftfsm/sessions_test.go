@@ -49,7 +49,8 @@ func TestASilentSessionEndsWithinASecondOfItsTimeout(t *testing.T) {
 	})
 }
 
-// Any activity renews a session: a keepalive through any member, a transaction or a touch.
+// A keepalive, a successful or rejected transaction, or a call of Touch renews a session through any member. The
+// session expires one timeout after that activity stops.
 func TestAnyActivityRenewsASession(t *testing.T) {
 	const timeout = time.Second
 	activities := map[string]func(c *servedCluster, h holder, i int){
@@ -238,7 +239,8 @@ func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) 
 	})
 }
 
-// Sessions survive a restart of all members, however long it takes, if their clients return in time.
+// All members crash and stay down for up to three session timeouts. A session that is renewed within its timeout after
+// the restart survives. A silent one gets a full timeout, and then expires with its ephemeral.
 func TestSessionsOutliveARestartOfAllMembers(t *testing.T) {
 	const timeout = 2 * time.Second
 	withServedCluster(t, raftfsmtest.Config{SnapshotBytes: 2048}, func(t *testing.T, c *servedCluster) {

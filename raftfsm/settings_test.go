@@ -74,7 +74,7 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 			c.Converge()
 			for i, s := range c.States() {
 				if q, _ := s.Quotas.Get(path("/q")); q.Used != want || s.Settings.QuotaBytes != 1<<20 || c.Fatal(i) != nil {
-					t.Fatalf("%s has the quota %+v and the settings %+v, want the usage %+v; %v", c.Name(i), q, s.Settings, want, c.Fatal(i))
+					t.Fatalf("%s has the quota %+v, the settings %+v and the fatal error %v, want the usage %+v, QuotaBytes of 1 MiB and no error", c.Name(i), q, s.Settings, c.Fatal(i), want)
 				}
 			}
 		}
@@ -165,8 +165,8 @@ func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	}
 }
 
-// Three of five initial members run, and one of them is configured to await data. All three must do so. Without one of
-// its initial members, a cluster stays at a version that cannot record the wait.
+// Three of five initial members run, and one of them is configured to wait for a restore (AwaitData). AwaitsData must
+// be true on all three.
 func TestAnIncompleteClusterAwaitsData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, awaitDataConfig([]bool{true, false, false, false, false}))
@@ -177,6 +177,8 @@ func TestAnIncompleteClusterAwaitsData(t *testing.T) {
 	})
 }
 
+// AwaitData makes a new cluster wait for a restore. If a member of a cluster that has data restarts with that setting
+// and an empty disk, AwaitsData stays false on all members.
 func TestAwaitDataDoesNotAffectAClusterWithData(t *testing.T) {
 	awaits := make([]bool, 3)
 	withCluster(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -47,7 +47,8 @@ func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 	})
 }
 
-// Fewer bytes that are applied during a snapshot still count towards the next one.
+// If more bytes than the limit are applied while a snapshot is being written, another snapshot follows immediately. A
+// smaller amount starts none, but counts towards the next one.
 func TestASnapshotFollowsAtOnceOnlyIfTheLogOutgrewItsLimitMeanwhile(t *testing.T) {
 	const limit = 1000
 	s := &logSize{limit: limit, due: func() {}, state: func() int64 { return 0 }}

@@ -11,7 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A duplicate of the latest snapshot may arrive at any time; see guard.Snaps.
+// Restore accepts a snapshot of the current state, but rejects it once a later entry has been applied. A duplicate of
+// the latest snapshot may arrive at any time; see guard.Snaps.
 func TestALateSnapshotDoesNotRollTheStateBack(t *testing.T) {
 	f, n := newTestFSM()
 	write := func(index uint64, p string) {

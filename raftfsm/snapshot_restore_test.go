@@ -432,7 +432,7 @@ func TestABackupWithTooHighAZxidIsNotRestored(t *testing.T) {
 		s := *backup(t, 1)
 		s.Zxid = znode.MaxRestoredZxid + 1
 		if _, err := restore(c, 0, time.Minute, &s); !errors.Is(err, command.ErrUnreadable) || c.Node(0).Stats().LastIndex != last {
-			t.Errorf("Restore() = %v, want ErrUnreadable and no new log entry", err)
+			t.Errorf("Restore() = %v and the last index went from %d to %d, want ErrUnreadable and no new log entry", err, last, c.Node(0).Stats().LastIndex)
 		}
 	})
 }
@@ -474,7 +474,8 @@ func TestSessionsEndWithARestore(t *testing.T) {
 	})
 }
 
-// A member that is too old to read a restore prevents it before anything is logged. A member that is down does not.
+// While a member's version cannot read restore commands, Restore returns ErrOldMember and adds no log entry. After that
+// member is upgraded, Restore succeeds even with another member down.
 func TestAMemberThatIsTooOldStopsARestore(t *testing.T) {
 	var version [3]atomic.Uint32
 	version[1].Store(1)

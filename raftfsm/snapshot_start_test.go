@@ -13,7 +13,8 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// A directory written by a later version must not be reported as damaged, or an operator might delete it.
+// A snapshot in the state format of a future release fails to load with ErrTooOld. It must not be reported as damaged,
+// or an operator might delete it.
 func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	f, n := newTestFSM()
 	state := encoded(t, n.progress.latest.Load().state)

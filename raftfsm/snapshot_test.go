@@ -65,7 +65,7 @@ func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := io.ReadAll(z); err != nil || !bytes.Equal(got, tt.data) {
-			t.Errorf("%s: read back %d bytes that differ from the input: %v", tt.name, len(got), err)
+			t.Errorf("%s: decompressing returned %d bytes and the error %v, want exactly the %d input bytes and nil", tt.name, len(got), err, len(tt.data))
 		}
 		z.Close()
 	}

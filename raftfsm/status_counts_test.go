@@ -86,7 +86,8 @@ func TestARestartCountsNothingAgain(t *testing.T) {
 }
 
 // An isolated follower counts its time without a leader and a write that fails with ErrNoLeader. After the partition,
-// its stats show the lost connections, the leader and both peers. The election after a leader's crash is counted too.
+// its stats show the lost connections, the leader and both peers. After the leader crashes, the survivors have counted
+// at least one election.
 func TestStatsTrackAPartitionAndAnElection(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()

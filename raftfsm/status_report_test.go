@@ -70,8 +70,9 @@ func TestReportsCoverAllReachableMembers(t *testing.T) {
 	})
 }
 
-// Concurrent callers wait no longer than a single one, and a caller that gives up still gets the local report.
-func TestConcurrentCallersShareARoundOfReports(t *testing.T) {
+// With one member isolated, 500 concurrent calls of Reports all return the other two reports within two seconds. A
+// caller whose context expires earlier gets only the local report.
+func TestConcurrentCallersOfReportsDoNotDelayEachOther(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
 		c.Isolate((leader + 1) % 3)

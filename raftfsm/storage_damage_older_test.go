@@ -82,7 +82,7 @@ func TestDamageInTheDirectoryOfAnOlderProgramIsRefused(t *testing.T) {
 
 // Once a directory of an older version has been opened, CheckFolder detects changes to its snapshot metadata, its
 // members file and its log.
-func TestOlderFilesGetChecksums(t *testing.T) {
+func TestFilesOfAnOlderReleaseGetChecksums(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
 		dir, _ := unpackFixture(t, folder)
 		if err := errors.Join(raftfsm.CheckFolder(dir), openFixture(t, dir).Close(), raftfsm.CheckFolder(dir)); err != nil {

@@ -249,7 +249,8 @@ func TestAFlippedBitInTheNameOfASnapshotIsRefused(t *testing.T) {
 	}
 }
 
-// Without a log, nothing else shows that the member ever had a state.
+// A snapshot, from a recovery or from the leader, has replaced the log. If the snapshot directory then disappears,
+// OpenFolder fails and names it. Without a log, nothing else shows that the member ever had a state.
 func TestADirectoryThatLostTheSnapshotThatReplacedItsLogIsRefused(t *testing.T) {
 	for name, replaceLog := range map[string]func(dir string){
 		"recovered": func(dir string) { mustRecover(t, dir) },
@@ -272,7 +273,8 @@ func TestADirectoryThatLostTheSnapshotThatReplacedItsLogIsRefused(t *testing.T) 
 	}
 }
 
-// A tool that reformats JSON drops the checksum. That must not turn a file into one that is taken on trust.
+// CheckFolder fails and names the file if any JSON file of a data directory has lost its checksum. The checksum is
+// stored in trailing whitespace, which a tool that reformats JSON drops.
 func TestAJSONFileWithoutItsChecksumIsRefused(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	image := readImage(t, dir)

@@ -158,7 +158,8 @@ func TestALeaderLowOnSpaceRefusesWritesThatGrowTheState(t *testing.T) {
 	})
 }
 
-// Under a mixed load on a full disk, permitted writes succeed even when they are batched with rejected ones.
+// While the leader's disk is full, creates and deletes arrive concurrently through two members. Every create gets
+// ErrDiskFull, and every znode is deleted.
 func TestAFullDiskAcceptsDeletesAmongConcurrentRejectedCreates(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{DiskReserve: 10}, func(t *testing.T, c *raftfsmtest.Cluster) {

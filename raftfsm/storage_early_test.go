@@ -28,8 +28,8 @@ func TestAWriteWaitsForOneSync(t *testing.T) {
 	})
 }
 
-// A follower has an entry that is not yet on the leader's disk. The follower could fail next, so both must have the
-// entry before it is acknowledged.
+// With one follower down, the quorum needs the leader's own disk. A write through the leader or the other follower
+// therefore takes at least as long as the leader's slow sync.
 func TestAWriteIsNotAcknowledgedBeforeTheLeadersSync(t *testing.T) {
 	for _, throughLeader := range []bool{true, false} {
 		withCluster(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -123,7 +123,8 @@ func losePowerOfLeader(c *raftfsmtest.Cluster, rng *rand.Rand) {
 	c.Start(dies)
 }
 
-// Clients that write again immediately after each response share one entry, and none waits for another client's entry.
+// Forty-eight clients on all members each write ten times in a row. Their writes must be batched, so that all finish
+// within the time of 15 syncs.
 func TestWritersOfAllMembersShareASync(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{JournalBytes: 8 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		const each, writers, times = 5 * time.Millisecond, 48, 10

@@ -7,9 +7,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A member's share is the disk space that is available to it. Without an earlier sample, it starts from the capacity,
-// which must be plausible: at least the free space and below MaxSettingBytes.
-func TestTheFirstDiskShareOfAMemberThatStartsOnAFullDiskIsTheDisksCapacity(t *testing.T) {
+// A member's share is the disk space that is available to it. If the disk is marked as full at the first sample, the
+// share must be plausible as the disk's capacity: at least the free space, and below MaxSettingBytes.
+func TestTheFirstDiskShareOnAFullDiskIsAPlausibleCapacity(t *testing.T) {
 	n := &Node{cfg: Config{Storage: &Storage{Dir: t.TempDir()}}}
 	free, err := guard.FreeBytes(n.cfg.Storage.Dir)
 	noError(t, err)

@@ -24,8 +24,9 @@ const (
 	streamWriters       = 5
 )
 
-// Streams of every kind and session watches keep their guarantees while members crash, restart, are partitioned and
-// receive snapshots.
+// Clients record the events of streams and session watches while members crash, restart, are partitioned and receive
+// snapshots. Package properties compares the recordings with the committed transactions, to detect missing, repeated or
+// reordered events.
 func TestStreamsKeepTheirGuaranteesUnderFaults(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -83,7 +84,7 @@ func forceSnapshotTransfer(c *servedCluster, leader int) {
 // inFlight is the maximum number of entries in flight to a partitioned member.
 const inFlight = 3 * 64
 
-// flood writes until all earlier records are evicted from the history.
+// flood writes until all earlier records are evicted from the event buffer.
 func flood(t *testing.T, c *servedCluster, through int) {
 	t.Helper()
 	long := path("/" + strings.Repeat("x", 4000))
@@ -140,7 +141,7 @@ func (s *expectedResets) check() {
 
 // A stream that stalls until its events are evicted, or that is resumed too late, receives one reset and continues.
 // Streams that keep up receive none. The same holds on a member that received a snapshot.
-func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
+func TestAStreamBehindTheEventBufferIsReset(t *testing.T) {
 	tier.Slow(t)
 	withServedCluster(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *servedCluster) {
 		leader, f := c.Leader(), c.Followers()

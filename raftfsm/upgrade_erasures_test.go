@@ -9,9 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// In the previous release, erasing a znode's history used a zxid only if it found old values, and a replay may find
-// different ones. A later conditional write or digest verdict in the log shows whether a zxid was used, and the replay
-// must do the same.
+// At cluster version 8, erasing a znode's history used a zxid only if it found previous values, and a replay may find
+// different ones. A later conditional write or state comparison in the log shows whether a zxid was used. The replay
+// must give the next znode its original czxid.
 func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 	balance := znode.MustPath("/balance")
 	write := func(op znode.Op) []byte {

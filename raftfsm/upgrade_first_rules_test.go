@@ -16,8 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The members of a new cluster start in any order, and some crash or stay away. Every state that one of them serves has the
-// newest rules, a lineage and settings.
+// Every state that a new cluster serves has the newest cluster version (its "rules"), a lineage ID and a quota. The
+// members start in random order, and some restart or start late.
 func TestEveryFirstStartServesOnlyUnderTheNewestRules(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.Seeds(t, 6) {
@@ -86,8 +86,9 @@ func withQuorumOfNewCluster(t *testing.T, plan *upgradePlan, test func(t *testin
 	})
 }
 
-// Only a quorum of the initial members runs, and one holds upgrades. The first linearizable read still sees the newest
-// rules, even if the first leader crashes or an observer is added.
+// The first linearizable read of a new cluster sees the newest cluster version (its "rules"), although one initial
+// member is down and another is configured to hold upgrades. This is also true if the first leader crashes or an
+// observer is being added.
 func TestANewClusterServesOnlyUnderTheNewestRules(t *testing.T) {
 	for name, disturb := range map[string]func(*testing.T, *raftfsmtest.Cluster, int){
 		"undisturbed": func(*testing.T, *raftfsmtest.Cluster, int) {},
@@ -149,7 +150,7 @@ func TestAMemberIsReadyAfterALinearizableRead(t *testing.T) {
 	})
 }
 
-func TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember(t *testing.T) {
+func TestANewClusterStartsAtThePreviousVersionIfOneMemberSupportsNoNewerOne(t *testing.T) {
 	plan := newUpgradePlan(3, command.LogVersion)
 	plan.versions[1] = previousVersion
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -161,7 +162,7 @@ func TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember(t *testing.T) 
 
 // A cluster with data stays at version 2 when two members restart with the newest version and the third is down. A new
 // cluster would start at the newest version with only a quorum.
-func TestAnOldClusterIsNotTakenForANewOne(t *testing.T) {
+func TestAnExistingClusterKeepsItsVersionWhileAMemberIsDown(t *testing.T) {
 	plan := newUpgradePlan(3, 2)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
 		mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))

@@ -116,6 +116,8 @@ func TestASingleMemberHoldsTheUpgrade(t *testing.T) {
 	}
 }
 
+// HoldUpgrade keeps an existing cluster at its version. A new cluster reaches the newest version even if every member
+// has that setting.
 func TestANewClusterStartsAtTheNewestVersionDespiteAHold(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		plan := newUpgradePlan(members, command.LogVersion)
@@ -155,8 +157,8 @@ func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 	}
 }
 
-// At the previous cluster version, members may hold different past values. Erasing a znode's history must use a zxid
-// even if it finds nothing, or their zxids would diverge.
+// At cluster version 8, members may hold different previous values. Erasing a znode's history must use a zxid even if
+// it finds nothing, or the members' zxids would diverge.
 func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
 	plan := newUpgradePlan(3, previousVersion)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -20,8 +20,9 @@ import (
 // times, and a log of writes to the imported znodes. In place of a state, it comes with the last value of each of those.
 const folder4e91114Hung = "testdata/folder-4e91114-hung.tar.gz"
 
-// Across three starts, with and without HoldUpgrade, the member keeps all values and their history and accepts writes.
-func TestADirectoryThatHungThePreviousReleaseWorks(t *testing.T) {
+// Release 4e91114 loops forever on the data directory of this fixture. Across three starts, with and without
+// HoldUpgrade, the current version keeps all values and a history from zxid 0, and accepts writes.
+func TestADirectoryThatHungAnEarlierReleaseWorks(t *testing.T) {
 	dir, written := unpackFixture(t, folder4e91114Hung)
 	var want map[string]string
 	if err := json.Unmarshal(written, &want); err != nil || len(want) != 20 {

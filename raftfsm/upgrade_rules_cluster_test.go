@@ -20,9 +20,9 @@ func awaitRules(c *raftfsmtest.Cluster) {
 	})
 }
 
-// A cluster is upgraded member by member, under a write load and with any leader. It keeps the old rules until the last
-// member is upgraded. Soon afterwards, all members switch to the new rules at the same log position, including on
-// replay.
+// The rules are the transaction semantics of a cluster version. A cluster is upgraded member by member through every
+// version, under a write load. It keeps the old rules until the last member is upgraded, and then all members apply the
+// new ones. The newest rules survive a restart of each member.
 func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 	tier.Slow(t)
 	versions := memberVersions{2, 2, 2}
@@ -86,7 +86,8 @@ func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 	})
 }
 
-// A single member needs no compatibility check, so its first request already uses the newest rules.
+// The first state that a new single member serves, at zxid 0, already has the rules (the transaction semantics) of the
+// newest cluster version.
 func TestASingleMemberStartsWithTheNewestRules(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if s, err := c.Node(0).State(); err != nil || s.Rules != znode.NewestRules || s.Zxid != 0 {

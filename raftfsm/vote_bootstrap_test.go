@@ -120,8 +120,8 @@ func TestAnInitialMemberThatDiesWhileItCatchesUpHasNoVoteYet(t *testing.T) {
 	})
 }
 
-// When most data directories are lost, the acknowledged writes are unknown. An operator must explicitly accept the
-// remaining data.
+// Two of three members restart with empty disks. No leader is elected, and the log advises holt recover. The survivor
+// may lack acknowledged writes, so an operator must explicitly accept its data.
 func TestNoLeaderIsElectedIfMostDirectoriesAreLost(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		mustPropose(t, c, 0, znode.PutOp(path("/x"), "x"))
@@ -141,8 +141,8 @@ func TestNoLeaderIsElectedIfMostDirectoriesAreLost(t *testing.T) {
 	})
 }
 
-// A recovery begins by stopping the survivor. That must not make the members with new directories form a cluster. They
-// bootstrap only after the survivor has been emptied too.
+// All members but one restart with empty disks. They form no new cluster even after that survivor stops, which is the
+// first step of a recovery. They bootstrap once the survivor has been emptied too.
 func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		withCluster(t, raftfsmtest.Config{Members: size}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -267,8 +267,8 @@ func loseDirectories(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand
 	return lost
 }
 
-// Histories stay linearizable while members lose their data directories one after another and restart with unchanged
-// configurations.
+// The recorded reads and writes of concurrent clients are linearizable while members lose their data directories one
+// after another and restart with unchanged configurations.
 func TestHistoriesWithLostDirectoriesAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	all := tier.Seeds(t, lostSeeds)

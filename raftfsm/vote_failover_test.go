@@ -72,9 +72,9 @@ func TestADeadLeaderIsReplacedBeforeItsHeartbeatIsMissed(t *testing.T) {
 	})
 }
 
-// With slow disks, an election lasts into the next voter's turn. That voter has already voted and must not disrupt the
-// election.
-func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
+// With syncs of 20 or 40 ms, a write succeeds within half a heartbeat timeout of the leader's crash. The survivors run
+// for election one after another, and the second must not disrupt the first one's slow election.
+func TestACrashedLeaderIsReplacedQuicklyDespiteSlowDisks(t *testing.T) {
 	const heartbeat = 20 * time.Second
 	for _, sync := range []time.Duration{20 * time.Millisecond, 40 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
@@ -400,7 +400,7 @@ func TestNoFollowerWaitsForTheCommitTimeout(t *testing.T) {
 				start := time.Now()
 				s, err := c.Node(follower).Linearizable(t.Context())
 				if err != nil || data(s, "/a") != "x" {
-					t.Fatalf("the read lacks the write: %v", err)
+					t.Fatalf("a linearizable read on the follower did not return /a = x (error: %v)", err)
 				}
 				mustPropose(t, c, follower, znode.PutOp(path("/a"), "y"))
 				if took := time.Since(start); took > 230*time.Millisecond {

@@ -145,7 +145,8 @@ func distantVoterScenario(t *testing.T, roundTrip time.Duration, test func(t *te
 	})
 }
 
-// The next member stops as soon as a near one is ready again, when the leader may not have dialed that one yet.
+// Two voters are close together and the third is far away. While the members are stopped gracefully and restarted in
+// turn, the distant voter is never the leader after a restart.
 func TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter(t *testing.T) {
 	for _, roundTrip := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond, distantRoundTrip} {
 		for writers := range 2 {
@@ -201,7 +202,8 @@ func TestADistantVoterTakesOverIfTheNearOneCannot(t *testing.T) {
 	}
 }
 
-// If the old leader stopped any earlier, the distant voter would notice that first and start an election of its own.
+// When HandOver returns, the distant voter already follows the new leader. If the old leader stopped any earlier, the
+// distant voter would start an election of its own.
 func TestAHandoverEndsOnceADistantVoterFollowsTheSuccessor(t *testing.T) {
 	distantVoterScenario(t, distantRoundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if err := c.Node(1).HandOver(t.Context()); err != nil {

@@ -7,8 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A member wins an election but replicates nothing. It then swaps addresses with a member that missed the election.
-// The vote that it received must not pass to the new owner of its address.
+// A member wins an election but replicates nothing, and then swaps addresses with a member that missed the election.
+// The next leader must have a later term, because the old vote must not pass to the new owner of the address.
 func TestVoteDoesNotFollowAnAddress(t *testing.T) {
 	// The scenario needs the member that missed the election to campaign first, which happens in half of the runs.
 	for range 12 {

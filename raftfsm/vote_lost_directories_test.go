@@ -59,8 +59,8 @@ func TestAFounderWithAnEmptyLogDoesNotBootstrapASecondTime(t *testing.T) {
 	})
 }
 
-// A member votes for the first leader and loses its data directory before receiving an entry. All members truthfully
-// report empty logs, so it may vote again, but not in the same term.
+// An initial member votes for the first leader and loses its data directory before receiving an entry. All logs are
+// still empty, so it may vote again, but no second leader may win the same term.
 func TestAFounderThatLostItsDirectoryDoesNotVoteTwiceInATerm(t *testing.T) {
 	exercised := false
 	for range 100 { // Repeat until m0 wins the first election, which happens in one run of three.
@@ -236,7 +236,8 @@ func TestAFounderThatLostItsDirectoryConsultsAQuorumOfTheCurrentMembers(t *testi
 	})
 }
 
-// Two of five initial members lose their data directories. Neither may rely on the other's reported term.
+// Two of five initial members lose their data directories and reach only a deposed leader and its follower. That leader
+// must not commit a write with their help, and its successor's write must survive.
 func TestFoundersThatLostTheirDirectoriesDoNotConfirmALeaderForEachOther(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()
@@ -254,7 +255,8 @@ func TestFoundersThatLostTheirDirectoriesDoNotConfirmALeaderForEachOther(t *test
 	})
 }
 
-// One of five members loses its data directory and rejoins under its old name. A deposed leader contacts it first.
+// One of five members loses its data directory and rejoins under its old name. A deposed leader contacts it first, but
+// must not commit a write with its help.
 func TestAMemberThatRejoinsUnderItsOldNameDoesNotFollowADeposedLeader(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 4, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()

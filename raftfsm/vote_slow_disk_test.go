@@ -45,8 +45,9 @@ func keepsLeader(t *testing.T, c *raftfsmtest.Cluster, members []int) {
 	}
 }
 
-// An election takes four syncs in sequence, and the requests that were sent to the old leader up to six more. The disks
-// become slow at the moment of the fault, so the members cannot know in advance how long they will have to wait.
+// All disks become slow just as the leader is killed or frozen. Requests succeed again after exactly one election,
+// within two heartbeat timeouts and 12 syncs, and the new leader stays. An election takes four syncs in sequence, and
+// the requests that were sent to the old leader up to six more.
 func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
 	tier.Slow(t)
 	for _, fault := range leaderFaults {
@@ -168,8 +169,8 @@ func TestANewClusterElectsAStableLeaderOnSlowDisks(t *testing.T) {
 	}
 }
 
-// Each voter stores its term and its vote in one transaction, which takes two syncs.
-func TestAnElectionTakesOneTransactionOnEachVoter(t *testing.T) {
+// Each surviving voter stores its term and its vote in one database transaction, which takes two syncs.
+func TestAnElectionTakesTwoSyncsOnEachVoter(t *testing.T) {
 	for _, fault := range leaderFaults {
 		t.Run(fault.name, func(t *testing.T) {
 			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -213,8 +214,8 @@ func readVote(t *testing.T, d *raftfsmtest.Disk) (v storedVote) {
 	return v
 }
 
-// All members lose power at each stage of an election in which the second candidate withdraws. Everything that a member
-// has revealed by then must be on its disk.
+// The two survivors of a leader's crash lose power at successive moments of their election. Each one's disk must hold
+// the term that it reported, a candidate's own vote if the other voted for it, and the winning vote if one already led.
 func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 	const sync = 100 * time.Millisecond
 	sawVote, sawLeader := false, false
@@ -324,7 +325,8 @@ func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
 	})
 }
 
-// The first candidate needs either the voter whose disk hangs or the one that it cannot reach. Another voter reaches both ends.
+// The leader of five voters fails, one follower's disk hangs, and the first candidate cannot reach another follower.
+// Writes must resume, because a different voter can still reach a healthy quorum.
 func TestACandidateThatWaitsForAHungVoterDoesNotBlockAHealthyMajority(t *testing.T) {
 	tier.Slow(t)
 	for _, fault := range leaderFaults {

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A predicted vote is stored before the library has compared the logs, and counts as cast after a crash. It must
-// therefore be predicted only if the library grants it.
+// For each vote request, predictVote must agree with the Raft library's decision. A predicted vote is stored before the
+// library has compared the logs, and counts as cast after a crash.
 func TestPredictedVotesAreThoseThatTheLibraryGrants(t *testing.T) {
 	const term = 5 // The voter is in this term, and its last entry has index 4 and term 3.
 	request := func(candidate string, term, lastTerm, lastIndex uint64, transfer bool) raft.RequestVoteRequest {

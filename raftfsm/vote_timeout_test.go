@@ -49,7 +49,9 @@ func awaitRequests(t *testing.T, c *raftfsmtest.Cluster, members []int) time.Dur
 	return time.Since(start)
 }
 
-// The requests are sent just after the leader has fallen silent, so they go to the old leader first.
+// After the leader is frozen or isolated, writes and reads through the other voters succeed within failoverLimit plus
+// network delays, and the term rises by one. The requests are sent just after the fault, so they go to the old leader
+// first.
 func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -183,7 +185,8 @@ func countElections(c *raftfsmtest.Cluster) (n uint64) {
 	return n
 }
 
-// The leader falls silent, and is then the first voter without a leader. It grants no pre-vote, so the others must not count it.
+// The leader of five voters hangs in a disk sync. The followers have equal logs, so the one whose name sorts first must
+// become the leader, even though two others receive the old leader's messages late and so time out later.
 func TestTheFollowerWithTheLowestNameReplacesALeaderWhoseDiskHangs(t *testing.T) {
 	tier.Slow(t)
 	for range 20 { // The order in which the voters time out is random.

@@ -165,12 +165,13 @@ func TestListsAreInterned(t *testing.T) {
 	}
 }
 
+// Masked replaces the password hash of a digest identity with x, and leaves an x509 identity unchanged.
 func TestMaskedShowsNoHash(t *testing.T) {
 	if got := DigestOf("bob", "b").Masked().String(); got != "digest:bob:x" {
 		t.Errorf("Masked() = %s, want digest:bob:x", got)
 	}
 	if id := (ID{X509, "CN=a:b"}); id.Masked() != id {
-		t.Errorf("Masked() changed an x509 identity")
+		t.Errorf("Masked() of %v = %v, want it unchanged", id, id.Masked())
 	}
 }
 

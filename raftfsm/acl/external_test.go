@@ -37,7 +37,7 @@ func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 			}
 		}
 		if who := callerOf(t, id); who.Legacy() != "" || (who+local).WithoutExternal() != local {
-			t.Errorf("%s is kept for members that do not support it", id)
+			t.Errorf("for %s, Legacy() = %q and WithoutExternal() = %q, want an empty caller and %q", id, who.Legacy(), (who + local).WithoutExternal(), local)
 		}
 	}
 }

@@ -53,12 +53,13 @@ func TestInvalidUserAndGroupNamesAreRejected(t *testing.T) {
 	}
 }
 
-// A stored ACL may have a control character in a digest entry, so only new ones are rejected.
+// Decode accepts a stored ACL whose digest entry has a control character in its user name. CheckNames, which validates
+// new ACLs, rejects that entry without printing the character.
 func TestControlCharactersInStoredDigestsStayReadable(t *testing.T) {
 	entries := []Entry{{DigestOf("a\x1b[2J", "secret"), Read}}
 	l, _ := NewList(entries)
 	if _, err := Decode(l.Encoded()); err != nil || l.IsOpen() {
-		t.Errorf("Decode() = %v, want a restricted list and no error", err)
+		t.Errorf("Decode() = %v and IsOpen() = %t, want nil and false", err, l.IsOpen())
 	}
 	if err := CheckNames(entries); err == nil || strings.Contains(err.Error(), "\x1b") {
 		t.Errorf("CheckNames() = %q, want an error without the control character", err)

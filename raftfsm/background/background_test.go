@@ -77,6 +77,8 @@ func TestBlockedAttemptIsAFailure(t *testing.T) {
 	})
 }
 
+// A task's failure stays listed while it is reported again within Task.Lapse, and disappears once that time passes
+// without a report.
 func TestFailureLapsesUnlessItIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		list := NewList()

@@ -23,7 +23,7 @@ func TestAuthorsSurviveEncoding(t *testing.T) {
 		}
 		for i, want := range authors {
 			if txn := &decoded.Txns[i]; txn.Author != want || txn.NeedsSeventhRules() != (want != "") {
-				t.Errorf("transaction %d of %q has the author %q, want %q, and the seventh rules only with an author", i, authors, txn.Author, want)
+				t.Errorf("transaction %d of %q has the author %q and NeedsSeventhRules() = %t, want %q and %t", i, authors, txn.Author, txn.NeedsSeventhRules(), want, want != "")
 			}
 		}
 	}

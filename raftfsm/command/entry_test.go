@@ -63,7 +63,7 @@ func TestEntryRoundTrip(t *testing.T) {
 	}
 }
 
-// Decoded commands are slices of the entry's buffer.
+// Decoded commands are slices of the entry's buffer. Calling append on one must not overwrite the bytes that follow it.
 func TestAppendingToACommandDoesNotChangeItsEntry(t *testing.T) {
 	b := batch().Append(nil)
 	var e Entry
@@ -72,7 +72,7 @@ func TestAppendingToACommandDoesNotChangeItsEntry(t *testing.T) {
 	}
 	_ = append(e.Commands[0], "more"...)
 	if string(e.Commands[2]) != "three" || CheckEntry(b) != nil {
-		t.Error("appending to a command changed the entry")
+		t.Errorf("after an append to the first command, the third is %q and CheckEntry() = %v, want three and nil", e.Commands[2], CheckEntry(b))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// Three commands survive encoding and are rejected if truncated: a session takeover with its generation number, a load
+// with a type, null data and preserved versions and times, and an op that raises the zxid.
 func TestGenerationsNullDataAndPreservedStatsRoundTrip(t *testing.T) {
 	load := znode.LoadOp(znode.MustPath("/a"), "", znode.Container, 0, true)
 	load.Type = znode.MappingType

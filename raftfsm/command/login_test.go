@@ -12,7 +12,7 @@ func TestASessionLoginRoundTripsAndIsRejectedIfTruncated(t *testing.T) {
 		b := c.Append(nil)
 		var decoded Command
 		if err := decoded.Decode(b); err != nil || *decoded.Txns[0].Ops[0].Session != *c.Txns[0].Ops[0].Session || len(b) > c.Size() {
-			t.Errorf("Decode() of the login %+v = %+v, %v, want the same login", login, decoded.Txns, err)
+			t.Errorf("Decode() of the login %+v (%d bytes) = %+v, %v, want the same login in at most %d bytes", login, len(b), decoded.Txns, err, c.Size())
 		}
 		if decoded.Decode(b[:len(b)-1]) == nil {
 			t.Errorf("Decode() accepted the truncated login %+v", login)

@@ -11,6 +11,7 @@ func someVerdict() *Verdict {
 	return &Verdict{Version: 1, Index: 300, Zxid: 7, Digest: 0x0123456789abcdef}
 }
 
+// A mark, the command that asks each member for a digest of its state, encodes to and decodes from its golden file.
 func TestMarkFormatIsFixed(t *testing.T) {
 	want, got := golden(t, "testdata/mark-v2.hex"), Mark{Version: 9}
 	if b := (Mark{Version: 1}).Append(nil); !bytes.Equal(b, want) {
@@ -21,6 +22,7 @@ func TestMarkFormatIsFixed(t *testing.T) {
 	}
 }
 
+// A verdict, the command that announces the majority's state digest, encodes to and decodes from its golden file.
 func TestVerdictFormatIsFixed(t *testing.T) {
 	want := golden(t, "testdata/verdict-v2.hex")
 	if b := someVerdict().Append(nil); !bytes.Equal(b, want) {
@@ -63,7 +65,8 @@ func TestMalformedMarksAndVerdictsAreRejected(t *testing.T) {
 	}
 }
 
-// Members may not forward marks and verdicts, so Command does not decode them.
+// Command.Decode returns ErrMalformed for a mark (a request for state digests) and a verdict (the agreed digest),
+// because members may not forward them to the leader.
 func TestCommandRejectsMarksAndVerdicts(t *testing.T) {
 	checkMalformed(t, Mark{1}.Append(nil), "a mark")
 	checkMalformed(t, someVerdict().Append(nil), "a verdict")
@@ -83,7 +86,7 @@ func TestKindOfRespectsTheLogVersion(t *testing.T) {
 				}
 			case known && since <= version:
 				if err != nil || got != byte(k) || from != since {
-					t.Errorf("KindOf(kind %d, version %d) = %d, %v, want that kind, introduced in version %d", k, version, got, err, since)
+					t.Errorf("KindOf(kind %d, version %d) = %d, %d, %v, want that kind, introduced in version %d", k, version, got, from, err, since)
 				}
 			case !errors.Is(err, ErrTooNew) || errors.Is(err, ErrMalformed):
 				t.Errorf("KindOf(kind %d, version %d) = %d, %v, want only ErrTooNew", k, version, got, err)

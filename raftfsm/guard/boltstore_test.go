@@ -36,7 +36,7 @@ func TestOpenBoltRewritesOnlyTheLastMetaPage(t *testing.T) {
 	defer b.Close()
 	metaAfter, pagesAfter, next := read()
 	if next != txid+1 || !bytes.Equal(metaAfter, meta) {
-		t.Errorf("the newest meta page has transaction %d, want %d with unchanged contents", next, txid+1)
+		t.Errorf("the newest meta page has transaction %d and contents %x, want %d and %x", next, metaAfter, txid+1, meta)
 	}
 	if !bytes.Equal(pagesAfter, pages) {
 		t.Error("OpenBolt() changed data pages, want only a meta page written")

@@ -86,6 +86,8 @@ func TestFollowerThatCannotStoreIsAnError(t *testing.T) {
 	}
 }
 
+// Fill extends an AppendEntries request with further entries from the log. It stops at the commit index, at its limits
+// on size and count, at a missing entry and at an entry of a later term.
 func TestFillAddsOnlyCommittedEntriesWithinItsLimits(t *testing.T) {
 	const entrySize = 1 + entryChecksumBytes
 	for _, tt := range []struct {
@@ -117,6 +119,8 @@ func TestFillAddsOnlyCommittedEntriesWithinItsLimits(t *testing.T) {
 	}
 }
 
+// If Fill extends an AppendEntries request with a cached entry that has a flipped bit, AppendEntries fails and sends
+// nothing.
 func TestAFilledAppendWithADamagedEntryIsNotSent(t *testing.T) {
 	g := guardStores(t, Config{Raw: raft.NewInmemStore()})
 	noError(t, g.StoreLogs(entries(1, 3, 1)))

@@ -159,6 +159,8 @@ func TestOlderBoundaryDoesNotReplaceNewer(t *testing.T) {
 	}
 }
 
+// Boundary deletes, in several steps, a log that ends before the snapshot. After a crash between those steps, a second
+// call leaves an empty log that reports the snapshot's term at its index.
 func TestDroppingAStaleLogResumesAfterACrash(t *testing.T) {
 	const tail, index, term = 12000, 13000, 2
 	for survived := range 4 {
