@@ -278,16 +278,21 @@ func TestADirectoryThatLostTheSnapshotThatReplacedItsLogIsRefused(t *testing.T) 
 func TestAJSONFileWithoutItsChecksumIsRefused(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	image := readImage(t, dir)
+	checked := 0
 	for name, file := range image {
 		if filepath.Ext(name) != ".json" {
 			continue
 		}
+		checked++
 		image.writeTo(t, dir)
 		path := filepath.Join(dir, name)
 		noError(t, os.WriteFile(path, append(bytes.Clone(bytes.TrimSpace(file.data)), '\n'), 0o600))
 		if err := CheckFolder(dir); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("CheckFolder() = %v, want an error that names %s", err, path)
 		}
+	}
+	if checked == 0 {
+		t.Error("the directory has no JSON file, want at least one to damage")
 	}
 }
 
@@ -308,10 +313,12 @@ func TestOfflineCommandsKeepChecksumsRight(t *testing.T) {
 func TestOfflineCommandsRefuseADamagedAddress(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	image := readImage(t, dir)
+	checked := 0
 	for name, file := range image {
 		if !bytes.Contains(file.data, []byte("127.0.0.1:7")) {
 			continue
 		}
+		checked++
 		image.writeTo(t, dir)
 		path := filepath.Join(dir, name)
 		damaged := bytes.ReplaceAll(file.data, []byte("127.0.0.1:7"), []byte("127.0.0.1:6"))
@@ -326,5 +333,8 @@ func TestOfflineCommandsRefuseADamagedAddress(t *testing.T) {
 		if _, err := openTestRecovery(dir); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("OpenRecovery() = %v, want an error that names %s", err, path)
 		}
+	}
+	if checked == 0 {
+		t.Error("no file contains the address 127.0.0.1:7, want at least one to damage")
 	}
 }

@@ -99,6 +99,7 @@ func TestACrashedLeaderIsReplacedQuicklyDespiteSlowDisks(t *testing.T) {
 // Followers detect the leader's death even if they have just started and have forwarded nothing.
 func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 	const heartbeat = 2 * time.Second
+	checked := 0
 	withCluster(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 4 {
 			leader, followers := c.Leader(), c.Followers()
@@ -110,6 +111,7 @@ func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 			if c.Leader() != leader {
 				continue
 			}
+			checked++
 			time.Sleep(time.Second)
 			c.Crash(leader)
 			crashed := time.Now()
@@ -121,6 +123,9 @@ func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 			c.WaitReady()
 		}
 	})
+	if checked == 0 {
+		t.Error("the followers' restarts changed the leader in every round, want at least one round that measures a failover")
+	}
 }
 
 func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
