@@ -14,7 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The path in the line belongs to the source tree, so it would mislead in the response.
+// The problem for an oversized value has no path field. An import line has its path in the source tree, which would be
+// misleading in a response about the target.
 func TestImportOfOversizedDataReturns413WithoutAPath(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 3 })
 	if p := read[wire.Problem](s.do(put("/target", leaf("/source", "four"))).is(413)); p.Path != "" {

@@ -132,7 +132,7 @@ func TestImportSkipsEphemeralsAndTheirDescendants(t *testing.T) {
 	}
 	zxid := s.state().Zxid
 	if l = s.do(put("/y", all...)).wantImportCounts("0 0 0 0 251 251"); len(l.SkippedPaths) != 100 || s.state().Zxid != zxid {
-		t.Errorf("the import listed %d skipped paths, want 100 and an unchanged zxid", len(l.SkippedPaths))
+		t.Errorf("the import listed %d skipped paths at zxid %d, want 100 at the unchanged zxid %d", len(l.SkippedPaths), s.state().Zxid, zxid)
 	}
 }
 
@@ -187,7 +187,7 @@ func TestImportStopsAtAnInvalidLine(t *testing.T) {
 			good := `{"path":"/a","mode":"persistent","ttl_ms":0,"created":0,"stat":` + stat + `,"data":"good","encoding":"utf8"}`
 			p := s.do(put("/x", good, c.line, leaf("/a/after", ""))).fails(c.status, c.code)
 			if !strings.Contains(p.Detail, c.wantDetail) || !strings.Contains(p.Detail, "line 2: ") {
-				t.Errorf("detail %q, want %q in it", p.Detail, c.wantDetail)
+				t.Errorf("the detail is %q, want it to name line 2 and to contain %q", p.Detail, c.wantDetail)
 			}
 			if p.Line == nil || *p.Line != 2 || p.Loaded == nil || counts(p.Loaded) != "1 0 0 0 0 1" || p.Zxid != 1 {
 				t.Errorf("the problem has line %v, counts %+v and zxid %d, want line 2, one znode created and zxid 1", p.Line, p.Loaded, p.Zxid)
@@ -286,7 +286,8 @@ func TestKeyedImportIsAppliedOnce(t *testing.T) {
 	}
 }
 
-// An unknown outcome is retried only with an idempotency key, and a full disk is reported.
+// The server proposes an import again if there is no leader or the proposal is throttled. It retries an unknown outcome
+// only if the request has an idempotency key, and otherwise returns 504. A full disk returns 507.
 func TestImportRetriesTransientErrors(t *testing.T) {
 	s := start(t)
 	for i, f := range []apitest.Faults{{Propose: command.ErrNoLeader}, {Propose: command.ErrThrottled}, {Swallow: command.ErrUnknown}} {

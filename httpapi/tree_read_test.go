@@ -238,7 +238,8 @@ func TestExportIsConsistentDuringWrites(t *testing.T) {
 	}
 }
 
-// The aborted response must not look complete.
+// An export that the client does not read counts against the stream limit until the server aborts it after
+// AnswerTimeout. The aborted response does not end like a complete one.
 func TestUnreadExportIsAborted(t *testing.T) {
 	tier.Slow(t)
 	var s *server

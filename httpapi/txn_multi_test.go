@@ -14,7 +14,8 @@ import (
 
 // These tests check over HTTP the behaviour that ZooKeeper's MultiOperationTest and MultiAsyncTransactionTest require.
 
-// All four create the same znode. The three that fail also roll back the sequence numbers that they had taken.
+// Of four pipelined transactions, only the first succeeds. All four create the same znode. The three that fail also
+// roll back the sequence numbers that they had taken.
 func TestOneOfFourPipelinedTransactionsSucceeds(t *testing.T) {
 	tier.Race(t)
 	const four = `{"txn":[{"op":"create","path":"/node-","mode":"persistent_sequential"},{"op":"create","path":"/dup"}]}` + "\n"
@@ -167,7 +168,8 @@ func TestATransactionFiresItsWatchesInOneMessage(t *testing.T) {
 	}
 }
 
-// This matches ZooKeeper's multi-read. In a transaction, a failed read rolls back all ops.
+// A failed read in a pipeline does not affect the other lines, as in ZooKeeper's multi-read. In a transaction, the same
+// read rolls back all ops.
 func TestPipelinedReadsFailIndependently(t *testing.T) {
 	tier.Race(t)
 	s := start(t)

@@ -173,7 +173,7 @@ func TestInvalidTransactionsAreRejectedWithoutAProposal(t *testing.T) {
 	s.do("POST /v1/txn\nContent-Type: application/x-www-form-urlencoded\n\n{\"ops\":[]}").fails(400, wire.BadArguments)
 	s.do("POST /v1/txn\nIf-Match: *\n\n{\"ops\":[]}").fails(400, wire.BadArguments)
 	if s.Proposed() != 1 || s.bytes() != before {
-		t.Errorf("%d proposals, want only that of the first PUT and an unchanged state", s.Proposed())
+		t.Errorf("got %d proposals and state changed = %t, want only the proposal of the first PUT and no change", s.Proposed(), s.bytes() != before)
 	}
 	s.do("POST /v1/txn\nContent-Type: application/json; charset=utf-8\n\n{\"ops\":[" + big(1000) + "]}").is(200)
 	s.do(txn(big(1) + strings.Repeat(","+big(1), 1023))).is(200)

@@ -235,7 +235,7 @@ func TestTokenLogins(t *testing.T) {
 		s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
 	}
 	if list := s.do("GET /v1/users/ann/tokens" + basic("ann")).body; !strings.Contains(list, token.ID) || strings.Contains(list+s.bytes()+s.log.String(), token.Secret[5:]) {
-		t.Errorf("the list lacks the token's ID, or the list, the state or the log contains its secret: %s", list)
+		t.Errorf("the token list is %s, want the ID %s but no secret; the secret is in the state = %t and in the log = %t, want neither", list, token.ID, strings.Contains(s.bytes(), token.Secret[5:]), strings.Contains(s.log.String(), token.Secret[5:]))
 	}
 	s.do("GET /v1/whoami" + bearer(token.Secret)).is(200)
 	s.do("DELETE /v1/users/ann/tokens/" + token.ID + basic("ann")).is(204)
@@ -247,6 +247,8 @@ func TestTokenLogins(t *testing.T) {
 	s.do("GET /v1/whoami"+bearer(token.Secret)).fails(401, wire.AuthFailed)
 }
 
+// Idempotency keys belong to the user: a retry with a new password or a token is replayed, but another user's request
+// with the same key is not.
 func TestKeyedRetryIsReplayedAfterACredentialChange(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann")
@@ -325,7 +327,7 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	old := s.state()
 	grant(znode.SetACL, acl.Digest, digest)
 	if !s.state().HasDigestEntry("ann") || old.HasDigestEntry("ann") {
-		t.Error("an earlier state shares its index with a later one")
+		t.Errorf("HasDigestEntry(ann) = %t in the state before the grant and %t after it, want false and true", old.HasDigestEntry("ann"), s.state().HasDigestEntry("ann"))
 	}
 }
 
@@ -357,7 +359,8 @@ func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	}
 }
 
-// Without a leader, a token that the member has not seen gets 503, while known credentials keep working.
+// A member accepts a new password or token that its local state does not contain yet. Without a leader, a token that
+// the member has not seen gets 503, while known credentials keep working.
 func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
 	s := start(t, withAccounts)
 	before := s.state()
@@ -377,7 +380,8 @@ func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
 	s.do("GET /v1/znodes" + basic("ann")).is(200)
 }
 
-// A member that has just started does not know that an account overrides an entry of the users file.
+// Before a member has loaded its state, a login from the users file works for /v1/cluster and /metrics, but gets 503
+// for a write. The member cannot know yet whether an account overrides the file's entry.
 func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
 	s := start(t, withAccounts, func(c *apitest.Config) {
 		c.Login.Users, c.Login.RequireLogin = &fakeUsers{of: map[string]string{"fay": "fay"}}, true

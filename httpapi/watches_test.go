@@ -303,6 +303,8 @@ func (s *server) failIfRespondedEarly(answered <-chan testResponse, request stri
 	}
 }
 
+// If a session's event stream cannot send the event of a write, the server closes the writer's connection without a
+// response and logs that. The write is still applied.
 func TestResponseIsAbortedIfItsSessionStreamIsStuck(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout = time.Millisecond })

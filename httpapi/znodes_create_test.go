@@ -171,7 +171,8 @@ func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")
 }
 
-// Implicit parents need a limit of their own, because they hardly add to the size of the request.
+// A transaction that would create more than MaxParents missing parents fails with 413 and changes nothing. Parents need
+// a limit of their own, because they hardly add to the size of the request.
 func TestTransactionCreatesALimitedNumberOfParents(t *testing.T) {
 	s := start(t)
 	const each = 100
@@ -183,7 +184,7 @@ func TestTransactionCreatesALimitedNumberOfParents(t *testing.T) {
 	before := s.bytes()
 	p := s.do(txn(ops...)).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxParents || !strings.Contains(p.Detail, "parents") || *p.Failed >= len(ops) || s.bytes() != before {
-		t.Errorf("the problem is %+v, want one op to fail with the limit MaxParents, and an unchanged state", p)
+		t.Errorf("got the problem %+v and state changed = %t, want one op to fail with the limit %d, and no change", p, s.bytes() != before, znode.MaxParents)
 	}
 	s.do(txn(ops[:len(ops)/2]...)).is(200)
 }

@@ -44,8 +44,9 @@ func TestRequirePreconditionInTransactions(t *testing.T) {
 	s.do(txn(`{"op":"create","path":"/a"}`, set, del)).is(200)
 }
 
-// If all effects of a write have vanished with its session, a replayed 201 would suggest that a lock is still held, so the
-// retry gets 410. A write with a lasting effect is replayed unchanged.
+// After a session has ended, repeating a keyed write that affected only its ephemeral znodes returns 410, as does
+// repeating the request that opened it. A replayed 201 would suggest that a lock is still held. A write with a lasting
+// effect is replayed unchanged.
 func TestReplayOfAnEphemeralWriteFailsAfterItsSessionEnds(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -157,8 +158,8 @@ func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s.do(txn(`{"op":"check","path":"/","version":0,"czxid":0}`)).is(200)
 }
 
-// A session stream that resumes from before the retained history gets a reset event that lists the one-shot watches that
-// have fired. They are kept until the session resumes from a later position.
+// A session stream that resumes from before the start of the event buffer gets a reset event that lists the one-shot
+// watches that have fired. They are kept until the session resumes from a later position.
 func TestSessionResetListsTheOneShotWatchesThatFired(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a", "create /b")

@@ -128,6 +128,7 @@ func TestWritesApplyOnlyIfTheirPreconditionsHold(t *testing.T) {
 	}
 }
 
+// An ETag contains the czxid, so it does not match a recreated znode of the same version. A bare version does match.
 func TestETagOfADeletedZnodeDoesNotMatchItsReplacement(t *testing.T) {
 	s := start(t)
 	tag := s.do("PUT /v1/znodes/a").is(201).header.Get("ETag")

@@ -117,7 +117,7 @@ func TestRequestsAreBatched(t *testing.T) {
 		get(ownersFrom(1, 1))
 		synctest.Wait()
 		if n := len(o.recorded()); n != 1 || !o.recorded()[0].at.Equal(begin) {
-			t.Errorf("%d requests were sent, want 1 without a delay", n)
+			t.Errorf("after the first get(), the requests are %+v, want one at %v", o.recorded(), begin)
 		}
 		for range 2 {
 			for i := range 250 {
@@ -157,6 +157,8 @@ func TestCallerDoesNotJoinARequestInFlight(t *testing.T) {
 	})
 }
 
+// The batcher repeats a failed lease request, at most once per batchGap, until the leader responds. A caller whose
+// deadline passes gets ErrNoLeader, and later requests omit the sessions that only it needed.
 func TestRequestIsRetriedForCallersThatStillWait(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -237,7 +239,8 @@ func TestCallsBeyondMaxWaitingAreThrottled(t *testing.T) {
 	})
 }
 
-// Touches are sent with other requests or alone. They are deduplicated, limited to MaxTouches and never retried.
+// Touches, which are renewals that no caller waits for, are sent with other requests or alone. They are deduplicated,
+// limited to MaxTouches and never retried.
 func TestTouchesAreBatched(t *testing.T) {
 	o := &fakeLeader{latency: time.Second}
 	runBatcherTest(t, o, func(t *testing.T, a *batcher[znode.Owner]) {
@@ -288,6 +291,7 @@ func TestCloseFailsWaitingCallers(t *testing.T) {
 	})
 }
 
+// Keepalive returns ErrShuttingDown if the leader gets that error while it confirms its leadership.
 func TestKeepaliveFailsWhenConfirmReportsAShutdown(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 1)

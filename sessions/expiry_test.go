@@ -45,7 +45,8 @@ func TestExpiryProposedByADeposedLeaderIsRejected(t *testing.T) {
 	})
 }
 
-// While a session's expiry is in flight, a keepalive waits. It succeeds only if the expiry was certainly not applied.
+// While a session's expiry is in flight, a keepalive waits. It reports a live session only if the expiry was certainly
+// not applied.
 func TestKeepaliveWaitsForAProposedExpiry(t *testing.T) {
 	const timeout, proposalDelay = 2 * time.Second, 3 * time.Second
 	for _, tt := range []struct {

@@ -104,7 +104,8 @@ func TestLeaderWithoutAQuorumNeitherRenewsNorExpires(t *testing.T) {
 	}
 }
 
-// A failed quorum check for a keepalive counts as a stall, so the session gets its full timeout again.
+// If the leader fails to confirm its quorum for a keepalive, the keepalive fails, but the session gets its full timeout
+// again.
 func TestRenewalsThatFailAreAStall(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 2)
@@ -122,8 +123,8 @@ func TestRenewalsThatFailAreAStall(t *testing.T) {
 	})
 }
 
-// A slow quorum counts as a stall, because other keepalives may have timed out. A silent session gets its timeout again
-// only once, even if the quorum stays slow.
+// After a slow quorum check, a session that sent no keepalive gets its full timeout again, because its keepalives may
+// have timed out. It still expires if the quorum stays slow.
 func TestSlowQuorumIsAStall(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 2)

@@ -21,7 +21,8 @@ func sampleReplies() []leaseReply {
 	}
 }
 
-// Members of different releases exchange these frames, so their encoding must not change.
+// Lease requests and replies are encoded as fixed byte sequences. Members of different releases exchange them, so the
+// encoding must not change.
 func TestFramesAreFixed(t *testing.T) {
 	k := znode.SessionKey(bytes.Repeat([]byte{7}, 32))
 	for _, tt := range []struct {

@@ -151,7 +151,8 @@ func TestSessionOpenedJustNowCanBeRenewed(t *testing.T) {
 	})
 }
 
-// A session that is opened under the new leader expires one timeout after it was opened.
+// A session without keepalives expires one full timeout after a leader change. One that is opened under the new leader
+// expires one timeout after it was opened.
 func TestSilentSessionExpiresOneFullTimeoutAfterALeaderChange(t *testing.T) {
 	for _, timeout := range timeouts[:5] {
 		inVirtualTime(t, func(t *testing.T) {

@@ -92,8 +92,10 @@ func TestConcurrentCallsFailOverOnlyFromAFaultyMember(t *testing.T) {
 	}
 }
 
-// A slow request is copied to another member, and the call's result depends on both responses. The original gets its
-// response after 4 s, and its copy at once or after another 3 s. Every retry is denied.
+// When the client sends a copy of a slow request to another member, a success of either request wins over a denial or
+// an outage. Without a success, an unknown outcome of either makes the result unknown. A no_node for the copy is
+// returned at once, except for the renewal of a claim. The original gets its response after 4 s, and every further
+// retry is denied.
 func TestResultOfARequestAndItsCopy(t *testing.T) {
 	const early, middle, late = 2 * time.Second, 4 * time.Second, 5 * time.Second
 	statuses := map[client.Code]int{client.NoNode: 404, client.AuthFailed: 401, client.NoAuth: 403, client.NoLeader: 503, client.OutcomeUnknown: 504}
@@ -237,7 +239,7 @@ func TestBusyWritersLeaveAFrozenMemberBehindOneAddress(t *testing.T) {
 					t.Fatal(err)
 				}
 				if created := state.Tree.Len() - 1; created != writers*writes || delayed.Load() > writers*writes/10 {
-					t.Errorf("%d writes created %d znodes, and %d were delayed; want one znode each and few delays", writers*writes, created, delayed.Load())
+					t.Errorf("%d writes created %d znodes, and %d were delayed; want one znode each and at most %d delays", writers*writes, created, delayed.Load(), writers*writes/10)
 				}
 			})
 		})

@@ -89,7 +89,7 @@ func TestWriteIsRetriedWithOneKeyUntilItsOutcomeIsKnown(t *testing.T) {
 				case c.want == "" && (err != nil || w.Replayed != c.replayed):
 					t.Errorf("Put() = %+v, %v, want success with Replayed = %v", w, err, c.replayed)
 				case c.want != "" && (!errors.As(err, &e) || !errors.Is(err, c.want) || e.Key != net.keys[0] || e.Replayed != c.replayed):
-					t.Errorf("Put() = %+v, want %s with the key %s", err, c.want, net.keys[0])
+					t.Errorf("Put() = %+v, want %s with the key %s and Replayed = %t", err, c.want, net.keys[0], c.replayed)
 				}
 				if got := strings.Join(net.asked, ""); c.asked != "" && got != c.asked {
 					t.Errorf("the requests went to %s, want %s", got, c.asked)
@@ -163,7 +163,8 @@ func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 	})
 }
 
-// This applies however long the client's timeout is, because a later retry could be applied twice.
+// Even with a timeout of 24 hours, a write whose connections keep breaking returns an unknown outcome within 9 minutes.
+// The server stores outcomes for 10 minutes, so a later retry could be applied twice.
 func TestWriteRetriesStopBeforeStoredOutcomesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{err: errReset}}}}
@@ -176,7 +177,8 @@ func TestWriteRetriesStopBeforeStoredOutcomesExpire(t *testing.T) {
 	})
 }
 
-// Each such call generates a new key, unless Keyed supplies one or Keyless disables it. Invalid keys are not sent.
+// Each call that writes znodes sends a new idempotency key, unless Keyed supplies one or Keyless disables it. Reads,
+// watch calls, Keepalive and Sync send none. A call with an invalid key fails without a request.
 func TestOnlyNonIdempotentCallsSendAKey(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -342,7 +344,7 @@ func TestASessionIsOpenedOnce(t *testing.T) {
 	})
 	_, err = c.OpenSession(ctx, time.Second)
 	if !errors.As(err, &e) || e.Code() != client.OutcomeUnknown || e.Key != "" {
-		t.Errorf("OpenSession() = %+v, want an unknown outcome without the key", e)
+		t.Errorf("OpenSession() = %v (%#v), want an unknown outcome without the key", err, e)
 	}
 }
 
@@ -465,6 +467,8 @@ func TestARefusalOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	}
 }
 
+// If no member accepts a write, the error is an unknown outcome when the caller supplied the idempotency key, because
+// an earlier call may have used that key. With a generated key, the error is the cause of the outage.
 func TestASuppliedKeyMakesAnOutageAnUnknownOutcome(t *testing.T) {
 	for cause, response := range map[client.Code]step{
 		client.Unreachable: {err: errDial},

@@ -156,6 +156,8 @@ var firstReads = map[string]func(context.Context, *client.Client) (int, error){
 	},
 }
 
+// With TrySync, the first read syncs and uses an up-to-date member. If no member has a quorum, it uses the responding
+// member with the highest zxid and logs one warning that the data may be stale.
 func TestFirstSyncChoosesAnUpToDateMemberOrWarns(t *testing.T) {
 	const stagger = 250 * time.Millisecond
 	for _, c := range []struct {
@@ -197,6 +199,8 @@ func TestFirstSyncChoosesAnUpToDateMemberOrWarns(t *testing.T) {
 	}
 }
 
+// With TrySync and a failed sync, the client warns of stale data only if the read returns a result, such as no_node. A
+// read that fails for lack of a leader, a connection or a valid login logs nothing.
 func TestOnlyAServedReadWarnsOfStaleness(t *testing.T) {
 	for _, c := range []struct {
 		endpoints, path string
@@ -246,6 +250,8 @@ func TestFirstSyncLeavesTimeForAShortCall(t *testing.T) {
 	})
 }
 
+// With RequireSync, a read fails without being sent as long as no sync succeeds, whatever the cause. It succeeds once
+// the members have recovered.
 func TestRequireSyncReadsNothingWithoutAQuorum(t *testing.T) {
 	for _, endpoints := range []string{"cutoff", "frozen cutoff dead", "readonly", "impostor", "locked"} {
 		for kind, read := range firstReads {
@@ -256,7 +262,7 @@ func TestRequireSyncReadsNothingWithoutAQuorum(t *testing.T) {
 				for _, ctx := range []context.Context{canceled, t.Context()} {
 					began := time.Now()
 					if _, err := read(ctx, holt); err == nil || members.count("GET") > 0 || time.Since(began) > 15*time.Second {
-						t.Errorf("%s at %s = %v after %v and %d reads, want an error in time and no read", kind, endpoints, err, time.Since(began), members.count("GET"))
+						t.Errorf("%s at %s = %v after %v and %d reads, want an error within 15s and no read", kind, endpoints, err, time.Since(began), members.count("GET"))
 					}
 				}
 				members.heal()
@@ -268,6 +274,7 @@ func TestRequireSyncReadsNothingWithoutAQuorum(t *testing.T) {
 	}
 }
 
+// With RequireSync, the first read waits through 4 s without a leader and then returns current data.
 func TestRequireSyncOutlastsAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holt, members, _ := connectConditioned(t, client.RequireSync, "cutoff1 cutoff2")
@@ -319,7 +326,8 @@ func TestWritesKeepalivesAndClusterCallsSyncOnlyToChooseAMember(t *testing.T) {
 	}
 }
 
-// The second endpoint refuses syncs, so the write depends on an early refusal by the first.
+// With any timeout from 1 s to 40 s, a write that starts at a member without a leader succeeds at the second endpoint.
+// That endpoint refuses syncs, so the client moves only if the first member returns no_leader before the timeout.
 func TestWriteLeavesAMemberWithoutALeader(t *testing.T) {
 	for timeout := time.Second; timeout <= 40*time.Second; timeout += time.Second {
 		synctest.Test(t, func(t *testing.T) {
@@ -332,7 +340,8 @@ func TestWriteLeavesAMemberWithoutALeader(t *testing.T) {
 	}
 }
 
-// The members of older releases wait for a leader for ten seconds before they refuse a change of the membership.
+// If a member ignores the timeout in the request and takes 10 of the client's 15 seconds to return no_leader,
+// RemoveMember reports no_leader. Members of older releases behave like this.
 func TestARefusalThatIgnoresTheAnnouncedTimeoutIsNotAnUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		member := scriptedProxy(func(w http.ResponseWriter, r *http.Request) error {
@@ -375,7 +384,8 @@ func TestFirstReadReusesTheConnectionOfTheSync(t *testing.T) {
 	}
 }
 
-// After a definite no_leader, frozen or wiped members must not turn the result into another error.
+// A write that one member has refused with no_leader fails with no_leader, even if the other members never respond, are
+// down or have lost their data.
 func TestRefusedWriteStaysRefused(t *testing.T) {
 	for _, endpoints := range []string{"cutoff", "cutoff frozen dead", "cutoff frozen1 frozen2", "cutoff1 cutoff2 frozen", "cutoff wiped1 wiped2"} {
 		for _, mode := range []client.FirstSync{client.NoSync, client.TrySync} {
@@ -392,6 +402,8 @@ func TestRefusedWriteStaysRefused(t *testing.T) {
 	}
 }
 
+// Even with a deadline of 600 ms, the sync before the first read reaches the third endpoint, which is the only healthy
+// one, so the read returns current data.
 func TestShortFirstSyncAsksEveryEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holt, _, _ := connectConditioned(t, client.TrySync, "cutoff frozen good")
@@ -403,7 +415,8 @@ func TestShortFirstSyncAsksEveryEndpoint(t *testing.T) {
 	})
 }
 
-// A balancer may choose a bad member several times in a row.
+// With one endpoint that does not respond at first, the sync before the first read is repeated and succeeds on the
+// eighth attempt. The endpoint may be a load balancer that chooses a faulty member several times in a row.
 func TestFirstSyncTriesASingleAddressEightTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holt, members, warnings := connectConditioned(t, client.TrySync, "frozen")

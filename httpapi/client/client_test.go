@@ -97,7 +97,7 @@ func TestZnodeLifecycle(t *testing.T) {
 	}
 	zxid, err := c.Delete(ctx, "/app", client.Version(1))
 	if err != nil || zxid != uint64(s.State().Zxid) || c.Zxid() != zxid {
-		t.Errorf("Delete() = %d, %v and Zxid() = %d, want the server's zxid from both", zxid, err, c.Zxid())
+		t.Errorf("Delete() = %d, %v and Zxid() = %d, want the server's zxid %d from both", zxid, err, c.Zxid(), s.State().Zxid)
 	}
 	if _, err := c.Stat(ctx, "/app", client.Local); !errors.Is(err, client.NoNode) {
 		t.Errorf("Stat() of the deleted znode = %v, want no_node", err)
@@ -243,6 +243,8 @@ func TestSendsTheHighestZxidSeen(t *testing.T) {
 	}
 }
 
+// Get fails with the code Unexpected if the response exceeds the size limit or does not come from holt, such as a web
+// page, a redirect or a plain 404.
 func TestForeignOrOversizedResponsesAreUnexpected(t *testing.T) {
 	s, _ := serve(t)
 	c := connect(t, client.Config{Endpoints: []string{s.URL}, Timeout: time.Minute}) // Some responses are large.

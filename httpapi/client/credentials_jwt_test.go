@@ -114,7 +114,8 @@ func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 	}
 }
 
-// Each JWT is accepted for less time than a long poll lasts, so one poll is ended several times.
+// Await keeps waiting and succeeds although several JWTs expire during the wait, provided that the token file is
+// renewed.
 func TestALongPollOutlivesShortJWTs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, file := jwttest.NewKey("k"), filepath.Join(t.TempDir(), "token")

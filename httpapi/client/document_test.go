@@ -32,7 +32,9 @@ func TestDryRunOfADocumentWarnsOnceAndWritesNothing(t *testing.T) {
 	}
 }
 
-func TestDocumentReadsAnyWholeNumberIntoAnInteger(t *testing.T) {
+// Document decodes whole numbers in decimal, exponent, hexadecimal and binary notation into an int64. It rejects
+// fractions and numbers that overflow.
+func TestDocumentDecodesWholeNumbersThatFitIntoAnInteger(t *testing.T) {
 	_, c := serve(t)
 	read := func(text string) (int64, error) {
 		if _, err := c.Put(t.Context(), "/n", []byte(text), client.Precondition{}); err != nil {

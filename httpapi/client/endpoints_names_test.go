@@ -166,7 +166,7 @@ func TestKnownAddressesOutlastTheResolver(t *testing.T) {
 					ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
 					defer cancel()
 					if _, err := holt.Get(ctx, "/", client.Local); client.CodeOf(err) != want {
-						t.Errorf("Get() = %v, want %q", err, want)
+						t.Errorf("Get() on a new connection with the DNS answer %+v = %v, want the code %q", *answer.Load(), err, want)
 					}
 				}
 				reconnect("")

@@ -66,7 +66,8 @@ func callDuringOutage(t *testing.T, holt *client.Client, call string) {
 	time.Sleep(5 * time.Second)
 }
 
-// After an outage, calls move back to the near member only if it regains the quorum within 2 s of the far one.
+// An outage moves calls from the first endpoint (near) to the second (far). They move back only if the first regains
+// the quorum within 2 s of the second.
 func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 	for _, call := range []string{"read", "keyed", "keyless", "large", "renewal"} {
 		for lag, want := range map[time.Duration]string{
@@ -89,7 +90,8 @@ func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 	}
 }
 
-// After a second outage within a minute, calls stay at the far member instead of moving back to the near one.
+// After an outage, calls move back to their original endpoint (near). After a second outage within a minute, they stay
+// at the other endpoint (far).
 func TestCallsReturnAtMostOnceAMinute(t *testing.T) {
 	for pause, want := range map[time.Duration]string{45 * time.Second: "http://far", time.Minute: "http://near"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -106,6 +108,8 @@ func TestCallsReturnAtMostOnceAMinute(t *testing.T) {
 	}
 }
 
+// If a watch's health check finds its member without a leader, later calls start at the other member. They move back if
+// the first member regains the quorum half a second later.
 func TestFailedHealthCheckMovesCallsUnlessTheMemberRegainsTheQuorum(t *testing.T) {
 	for lag, want := range map[time.Duration]string{5 * time.Second: "http://near", time.Hour: "http://far"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -132,7 +136,8 @@ func TestFailedHealthCheckMovesCallsUnlessTheMemberRegainsTheQuorum(t *testing.T
 	}
 }
 
-// The near member serves local reads and replays outcomes, neither of which needs a quorum.
+// After calls have left a member without a quorum, a late success from it does not move them back. A local read and a
+// replayed write both succeed without a quorum.
 func TestCallsDoNotReturnToAMemberThatIsCutOff(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *client.Client) error{
 		"local read":     func(ctx context.Context, c *client.Client) error { return errorOf(c.Get(ctx, "/a", client.Local)) },
@@ -162,8 +167,9 @@ func TestCallsDoNotReturnToAMemberThatIsCutOff(t *testing.T) {
 	}
 }
 
-// An outage moves calls to the far member through the copy of a renewal, a timeout or a refusal. In each case, they move
-// back if the near member recovers a second after the far one, and stay away if it does not recover.
+// Calls can move from the first endpoint (near) to the second (far) because of a resent keepalive, a timeout or a
+// no_leader response. In each case, they move back if the first recovers one second later than the other, and stay away
+// if it does not recover.
 func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
 	holdSession := func(ctx context.Context, c *client.Client) {
 		if s, err := c.OpenSession(ctx, 6*time.Second); err == nil {
@@ -227,8 +233,8 @@ func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
 	}
 }
 
-// Once calls have moved back to the near member, a watch must not move them away again. The far member takes a second for
-// each response, so the watch acts on outdated information.
+// Once calls have moved back to the first endpoint (near) after an outage, an open watch does not move them away again.
+// The other endpoint takes a second for each response, so the watch acts on outdated information.
 func TestAWatchDoesNotUndoAReturn(t *testing.T) {
 	for name, write := range map[string]bool{"during its health check": true, "before its first event": false} {
 		t.Run(name, func(t *testing.T) {

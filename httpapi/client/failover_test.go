@@ -195,7 +195,8 @@ func TestHangingKeylessWriteIsUnknown(t *testing.T) {
 	})
 }
 
-// A retry that timed out would turn a definite failure into an unknown outcome.
+// A write that gets no_leader after 3 of its 5 seconds returns that error without a retry. A retry that timed out would
+// turn a definite failure into an unknown outcome.
 func TestSlowRejectionIsNotRetriedWithTooLittleTimeLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{status: 503, code: wire.NoLeader, slow: 3 * time.Second}}}}

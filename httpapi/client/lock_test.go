@@ -60,6 +60,8 @@ func TestLockContextEndsBeforeTheSessionCanExpire(t *testing.T) {
 	})
 }
 
+// After a failed TryLock, the client keeps trying to delete its lock queue entry despite no_leader or no_auth, and
+// stops when the session is closed.
 func TestRemovalOfAQueueEntryIsRetriedUntilTheSessionCloses(t *testing.T) {
 	for status, code := range map[int]wire.Code{503: wire.NoLeader, 403: wire.NoAuth} {
 		synctest.Test(t, func(t *testing.T) {
@@ -90,7 +92,7 @@ func TestRemovalOfAQueueEntryIsRetriedUntilTheSessionCloses(t *testing.T) {
 			before := tries.Load()
 			time.Sleep(time.Minute)
 			if before < 2 || before >= many || tries.Load() != before {
-				t.Errorf("%s: got %d attempts in 3s and %d after Close, want a few and then none", code, before, tries.Load()-before)
+				t.Errorf("%s: got %d attempts in 3s and %d after Close, want between 2 and %d, and then none", code, before, tries.Load()-before, many-1)
 			}
 		})
 	}
@@ -258,7 +260,7 @@ func TestHeldErrReportsTheExpiryImmediatelyAfterAProcessPause(t *testing.T) {
 		defer s.Leave()
 		lock, err := s.Mutex("/a").Lock(t.Context())
 		if err != nil || lock.Err() != nil {
-			t.Fatalf("Lock() = %v, want a lock that is held", err)
+			t.Fatalf("Lock() = %+v, %v, want no error and a lock whose Err() is nil", lock, err)
 		}
 		synctest.Wait()
 		client.SimulatePause(s, s.Timeout)

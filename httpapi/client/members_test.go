@@ -42,7 +42,7 @@ func TestMembersAreAddedAndRemoved(t *testing.T) {
 	}
 }
 
-// An unsafe change is not retried.
+// RemoveMember retries if another membership change is in progress, but not if the change is rejected as unsafe.
 func TestMembershipChangeIsRetriedWhileAnotherIsInProgress(t *testing.T) {
 	tier.Slow(t)
 	s, c := serve(t)

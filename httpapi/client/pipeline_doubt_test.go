@@ -101,7 +101,8 @@ func TestPipelineOutcomeStaysUnknownAfterAFailedRetry(t *testing.T) {
 	}
 }
 
-// The error uses the caller's line number, not that of the current connection.
+// The error for a pipeline line with incomplete JSON numbers the line from the start of the pipeline, although it was
+// the first line on a new connection.
 func TestIncompleteLineIsNumberedAcrossReconnections(t *testing.T) {
 	cut := func(w http.ResponseWriter, lines *bufio.Scanner) {
 		lines.Scan()

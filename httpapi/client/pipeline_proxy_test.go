@@ -116,8 +116,8 @@ func sendAll(t *testing.T, s *clienttest.Server, endpoint string, lines int) (in
 	}
 }
 
-// Every line is applied intact through a proxy that discards parts of the request. Without a proxy, this also holds for a
-// server that lacks checked lines.
+// Every line is applied intact through a proxy that discards parts of the request. Without a proxy, this also holds for
+// a server of an older release, which rejects the format that detects such losses (wire.CheckedLines).
 func TestPipelineBehindProxies(t *testing.T) {
 	t.Parallel()
 	const lines = 6000
@@ -169,7 +169,9 @@ func TestPipelineBehindABufferingProxy(t *testing.T) {
 	}
 }
 
-// Even if the member does not support checked lines, a line that the proxy drops is never acknowledged.
+// Behind a proxy that discards parts of the request, every acknowledged line has been applied, even if the server
+// rejects the format that detects such losses (wire.CheckedLines). The pipeline either completes or reports an unknown
+// outcome.
 func TestPlainPipelineBehindAProxyThatDiscards(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -121,7 +121,8 @@ func TestPipelineSendText(t *testing.T) {
 	}
 }
 
-// The following lines may belong to that value, so the client must not resend them.
+// A line that ends in the middle of a JSON value ends the pipeline with bad_arguments. The following lines may belong
+// to that value, so they are neither applied nor resent.
 func TestPipelineEndsAtAnIncompleteJSONValue(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
@@ -355,8 +356,9 @@ func TestPipelineReportsWhyItFailed(t *testing.T) {
 	})
 }
 
-// Without keys, a broken connection leaves the outcome of the sent lines unknown.
-func TestKeylessPipelineSendsOnce(t *testing.T) {
+// A pipeline without idempotency keys stores no outcomes on the server. If its connection breaks, a line in flight has
+// an unknown outcome.
+func TestKeylessPipelineReportsAnUnknownOutcomeIfItsConnectionBreaks(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
 	c := connectAndCreateQueue(t, s.URL)

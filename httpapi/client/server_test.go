@@ -202,7 +202,8 @@ func TestAwaitReturnsOnAChangeOrATimeout(t *testing.T) {
 	}
 }
 
-// A transaction belongs to the session of its client.
+// A transaction of a session's client creates an ephemeral znode that the session owns. Without a session, such a
+// transaction is rejected.
 func TestTxnOfASession(t *testing.T) {
 	_, c := serve(t)
 	s, err := c.OpenSession(t.Context(), 10*time.Second)

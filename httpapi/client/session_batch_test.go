@@ -152,6 +152,8 @@ func TestLongSessionJoinsOnlyWhenNearlyDue(t *testing.T) {
 	})
 }
 
+// Two sessions with different timeouts share a keepalive request. When responses stop, each is lost exactly its own
+// timeout after the last successful request was sent.
 func TestBatchedSessionsAreLostAtTheirOwnDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, start := newLeaseServer(t), time.Now()
@@ -171,6 +173,7 @@ func TestBatchedSessionsAreLostAtTheirOwnDeadlines(t *testing.T) {
 	})
 }
 
+// If a batched keepalive reports one session as killed, that session is lost and later batches contain only the others.
 func TestEndedSessionLeavesItsBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
@@ -208,6 +211,8 @@ func TestSlowSessionDoesNotHoldUpItsBatch(t *testing.T) {
 	})
 }
 
+// Sessions stay alive if their shared keepalive request hangs at two members, is throttled, or returns results for
+// other sessions.
 func TestSessionsSurviveFailedBatches(t *testing.T) {
 	for name, fault := range map[string]func(host string, r *http.Request, ids []string) (*http.Response, error){
 		"two members are frozen": func(host string, r *http.Request, _ []string) (*http.Response, error) {
@@ -241,7 +246,8 @@ func TestSessionsSurviveFailedBatches(t *testing.T) {
 	}
 }
 
-// Leave returns immediately, and a batch in flight continues for the remaining sessions.
+// Session.Leave returns immediately while a batched keepalive is in flight. The batch continues for the remaining
+// sessions, and keepalives stop once all have left.
 func TestLeavingDuringABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)

@@ -52,7 +52,8 @@ func TestReadsDoNotSteerRenewalsBackToACutOffMember(t *testing.T) {
 	})
 }
 
-// The lease has time for three slow attempts. The sessions of a failed batch must not spend one on the same member.
+// Two sessions stay alive although the first two members each take 2.9 s to refuse a keepalive. The session timeout
+// allows three such attempts, so a retry must not go to the member that has just refused the batch.
 func TestSessionsOfAFailedBatchContinueAtTheNextMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
@@ -94,6 +95,7 @@ func TestSessionSurvivesABalancerThatKeepsChoosingAFrozenMember(t *testing.T) {
 	})
 }
 
+// If a keepalive's response is lost and the session then times out, Session.Err does not match OutcomeUnknown.
 func TestLostSessionIsNotAnUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t)

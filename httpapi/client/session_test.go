@@ -95,18 +95,18 @@ func TestSessionRenewsItself(t *testing.T) {
 		s := opened(t, h)
 		time.Sleep(time.Hour)
 		if s.Err() != nil || isLost(s) || s.Left() < 3*time.Second {
-			t.Errorf("after an hour, Err() = %v and Left() = %v, want a live session with at least 3s", s.Err(), s.Left())
+			t.Errorf("after an hour, Err() = %v, lost = %t and Left() = %v, want a live session with at least 3s", s.Err(), isLost(s), s.Left())
 		}
 		if n := h.count(); n < 1700 || n > 1900 {
 			t.Errorf("sent %d keepalives in an hour, want about 1800", n)
 		}
 		if err := s.Close(t.Context()); err != nil || len(h.closes) != 1 {
-			t.Errorf("Close() = %v, want nil after one request", err)
+			t.Errorf("Close() = %v after %d requests, want nil after one", err, len(h.closes))
 		}
 		n := h.count()
 		time.Sleep(time.Minute)
 		if h.count() != n || !errors.Is(s.Err(), client.SessionExpired) || isLost(s) {
-			t.Errorf("after Close(), got %d requests and Err() = %v, want none and session_expired, without Lost", h.count()-n, s.Err())
+			t.Errorf("after Close(), got %d requests, Err() = %v and lost = %t, want 0, session_expired and false", h.count()-n, s.Err(), isLost(s))
 		}
 	})
 }
@@ -128,7 +128,7 @@ func TestSessionIsRenewedElsewhere(t *testing.T) {
 		s := opened(t, h)
 		time.Sleep(time.Minute)
 		if s.Err() != nil || isLost(s) {
-			t.Errorf("the session was lost although one member works: %v", s.Err())
+			t.Errorf("with one working member, Err() = %v and lost = %t, want a live session", s.Err(), isLost(s))
 		}
 		if a := slices.Index(h.hosts()[2:], "a"); a >= 0 {
 			t.Errorf("the keepalives went to %q, want no second one to the hanging member a", h.hosts())
@@ -165,14 +165,14 @@ func TestSessionIsLostWithoutAcknowledgement(t *testing.T) {
 				}
 				time.Sleep(2 * time.Millisecond)
 				if synctest.Wait(); !isLost(s) || !errors.Is(s.Err(), client.SessionExpired) || s.Left() != 0 {
-					t.Fatalf("after the timeout, Err() = %v, want a lost session", s.Err())
+					t.Fatalf("after the timeout, Err() = %v, lost = %t and Left() = %v, want session_expired, true and 0", s.Err(), isLost(s), s.Left())
 				}
 				h.renewals(nil) // The servers recover.
 				time.Sleep(time.Minute)
 				n := h.count()
 				_, err := s.Client().Create(t.Context(), "/a", nil, client.Ephemeral)
 				if !errors.Is(err, client.SessionExpired) || h.count() != n || s.Err() == nil {
-					t.Errorf("Create() in the lost session = %v after %d requests, want session_expired and none", err, h.count()-n)
+					t.Errorf("Create() in the lost session = %v after %d requests with Err() = %v, want session_expired, no request and an error from Err()", err, h.count()-n, s.Err())
 				}
 				if err := s.Close(t.Context()); err != nil {
 					t.Errorf("Close() = %v, want nil", err)
@@ -229,7 +229,7 @@ func TestSessionExpiresWhileItsKeepaliveIsFrozen(t *testing.T) {
 		s := opened(t, h)
 		time.Sleep(time.Minute)
 		if !errors.Is(s.Err(), client.SessionExpired) || !isLost(s) {
-			t.Errorf("Err() = %v, want session_expired and a lost session", s.Err())
+			t.Errorf("with a blocked keepalive, Err() = %v and lost = %t, want session_expired and true", s.Err(), isLost(s))
 		}
 		close(blocked)
 		if synctest.Wait(); s.Err() == nil {
@@ -297,8 +297,9 @@ func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 	})
 }
 
-// A program that is exiting gives Close less time than one attempt may take.
-func TestCloseSucceedsOnAnotherMemberIfOneIsFrozen(t *testing.T) {
+// Session.Close succeeds at the third member within 5 s although the first two never respond, whether or not one of
+// them has applied the request. A program that is exiting gives Close less time than one attempt may take.
+func TestSessionCloseFailsOverFromFrozenMembers(t *testing.T) {
 	for name, respond := range map[string]func(*http.Request) (*http.Response, error){
 		"before the request": func(r *http.Request) (*http.Response, error) { return jsonOf(r, 204, "") },
 		"after applying it":  func(r *http.Request) (*http.Response, error) { return problemOf(r, 410, wire.SessionExpired, "closed") },

@@ -169,6 +169,7 @@ func TestWatchReset(t *testing.T) {
 	})
 }
 
+// A reset event at zxid 40 does not lower Client.Zxid if the client has already seen zxid 50.
 func TestAResetThatIsReadLateDoesNotLowerTheZxid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -353,6 +354,8 @@ func TestShuffleSpreadsClientsOverTheMembers(t *testing.T) {
 	}
 }
 
+// If the connection breaks after a reset event and before the new state is complete, a watch with Initial starts over:
+// it delivers another reset and the whole state before the next change.
 func TestWatchDeliversTheStateAfterAnInterruptedReset(t *testing.T) {
 	reset := func(zxid int) string {
 		return fmt.Sprintf("event: reset\ndata: {\"zxid\":%d,\"reason\":\"access\"}\n\n", zxid)
@@ -374,7 +377,7 @@ func TestWatchDeliversTheStateAfterAnInterruptedReset(t *testing.T) {
 				case r.Header.Get("Last-Event-ID") != "" || r.URL.Query().Has("since"): // The reason for the reset has passed.
 					return streamOf(r, open(5), change(9), hang{})
 				case r.Header.Get("Holt-Zxid") == "":
-					t.Errorf("%s: the new stream accepts a member that is behind", c.name)
+					t.Errorf("%s: the new watch request lacks Holt-Zxid, want the header so that a lagging member does not serve it", c.name)
 				}
 				return streamOf(r, c.state, open(8), change(9), hang{})
 			}

@@ -53,6 +53,8 @@ func (p scriptedProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
+// If a member shuts down after importing two lines and is then unreachable, LoadTree returns shutting_down with the
+// number of imported lines.
 func TestPartialLoadIsReportedAfterTheMemberHasGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gone := false

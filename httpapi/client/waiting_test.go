@@ -194,6 +194,8 @@ func TestSilentStreamReconnectsWithoutAPause(t *testing.T) {
 	})
 }
 
+// Blocking calls, such as Lock, Await and Watch, keep waiting for two minutes after their member freezes, and return as
+// soon as the awaited change happens.
 func TestWaitersKeepWaitingAfterAFailover(t *testing.T) {
 	forEachWaitingCall(t, 6*time.Second, []string{"a", "b"}, func(r *waitRig, done <-chan error) {
 		time.Sleep(25 * time.Second)
@@ -204,6 +206,7 @@ func TestWaitersKeepWaitingAfterAFailover(t *testing.T) {
 	})
 }
 
+// Blocking calls, such as Lock, Await and Watch, complete after their only member has been down for 45 s.
 func TestWaitersSurviveARestart(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 29 * time.Second} {
 		forEachWaitingCall(t, time.Minute, []string{"a"}, func(r *waitRig, done <-chan error) {
@@ -217,6 +220,8 @@ func TestWaitersSurviveARestart(t *testing.T) {
 	}
 }
 
+// Blocking calls, such as Lock, Await and Watch, complete after a password change, whether the member or the client's
+// password file changes first.
 func TestWaitersSurviveAPasswordRotation(t *testing.T) {
 	for _, memberFirst := range []bool{true, false} {
 		forEachWaitingCall(t, 30*time.Second, []string{"a", "b"}, func(r *waitRig, done <-chan error) {
@@ -248,7 +253,7 @@ func TestBlockingCallsFailAfterTheirPasswordIsRevoked(t *testing.T) {
 				r.t.Errorf("the call returned %v, want auth_failed or session_expired", err)
 			}
 		case <-time.After(time.Minute):
-			r.t.Error("the call is still waiting")
+			r.t.Errorf("the call is still waiting a minute after the password changed, want auth_failed or session_expired")
 		}
 	})
 }
@@ -282,6 +287,8 @@ func TestAFailoverDoesNotExtendAWait(t *testing.T) {
 	})
 }
 
+// Blocking calls stay at a member that fails its readiness check while the other member fails it too, and move once the
+// other member is ready.
 func TestWaitersLeaveAnIsolatedMemberOnlyForAReadyOne(t *testing.T) {
 	forEachWaitingCall(t, 6*time.Second, []string{"a", "b"}, func(r *waitRig, done <-chan error) {
 		a, b := r.members["a"], r.members["b"]
@@ -301,6 +308,8 @@ func TestWaitersLeaveAnIsolatedMemberOnlyForAReadyOne(t *testing.T) {
 	})
 }
 
+// 2,000 concurrent Await calls cause only four health checks in 20 s. After a failover has completed the calls, the new
+// member gets no health checks.
 func TestWaitersShareTheirHealthChecks(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -48,7 +48,8 @@ func TestEntryNamesRoundTrip(t *testing.T) {
 	})
 }
 
-// A holder also never loses the lock because other entries are added or removed.
+// After random additions and removals, Holders and Ahead agree with a naive model of which queue entries hold a lock. A
+// holder never loses the lock because other entries are added or removed.
 func TestHoldersMatchANaiveModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q := New()
@@ -73,7 +74,7 @@ func TestHoldersMatchANaiveModel(t *testing.T) {
 			for i, p := range entries {
 				want := mayHold(entries[:i+1])
 				if ahead, holds := q.Ahead(p); ahead != i || holds != want || slices.Contains(holders, p.Name) != want {
-					t.Fatalf("entry %s of %v: Ahead() = %d, %v, want its index and %v, in agreement with Holders", p.Name, entries, ahead, holds, want)
+					t.Fatalf("entry %s of %v: Ahead() = %d, %v with the holders %q, want %d, %v and matching holders", p.Name, entries, ahead, holds, holders, i, want)
 				}
 				if held[p.Name] && !want {
 					t.Fatalf("%s had the lock and lost it: %v", p.Name, entries)

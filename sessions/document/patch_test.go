@@ -192,6 +192,8 @@ func merge(base, first, second any) (merged any, ok bool) {
 	return mapping, true
 }
 
+// Two random patches from the same base give the result of a three-way merge, or else the second reports a conflict and
+// changes nothing. Contradictory edits always conflict.
 func TestTwoPatchesMergeOrConflict(t *testing.T) {
 	text := func(value any) string {
 		encoded, _ := json.Marshal(value)
@@ -240,6 +242,6 @@ func TestTwoPatchesMergeOrConflict(t *testing.T) {
 		}
 	}
 	if merges < 400 || conflicts < 400 {
-		t.Errorf("there were %d merges and %d conflicts, want many of both", merges, conflicts)
+		t.Errorf("there were %d merges and %d conflicts, want at least 400 of each", merges, conflicts)
 	}
 }

@@ -68,19 +68,20 @@ func TestANewConnectionReplacesAnIdleOneOfTheHeaviestClient(t *testing.T) {
 			t.Error("the new connection is on probation")
 		}
 		if isClosed(modest) || isClosed(leaked[0]) || isClosed(leaked[1]) || !isClosed(leaked[2]) {
-			t.Error("the closed connection is not the first one that has been idle for long")
+			t.Errorf("closed: other client's = %t, busy = %t, recently used = %t, long idle = %t; want only the last", isClosed(modest), isClosed(leaked[0]), isClosed(leaked[1]), isClosed(leaked[2]))
 		}
 		if leaked[2].Busy() {
 			t.Error("Busy() = true for an evicted connection, want false")
 		}
 		leaked[2].Close()
 		if used := table.InUse(Connections); used != table.Limit(Connections) {
-			t.Errorf("%d connections are counted, want the limit", used)
+			t.Errorf("%d connections are counted, want the limit %d", used, table.Limit(Connections))
 		}
 	})
 }
 
-// A connection beyond the limit is on probation until a request identifies its client. Only a light client is then admitted.
+// A connection beyond the limit is accepted provisionally (on probation) until a request identifies its client. It is
+// then admitted for a new client, but not for the client with the most connections.
 func TestTheFirstRequestDecidesAboutAConnectionOnProbation(t *testing.T) {
 	table := newTable(t, Config{MaxConnections: 64})
 	proxy := address(1)

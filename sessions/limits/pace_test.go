@@ -32,7 +32,7 @@ func TestAPacedLoopYieldsLessOftenOnABusyMember(t *testing.T) {
 	others.Wait()
 	// A slower machine makes the pauses longer, and therefore fewer.
 	if withSmallSteps := clients / int(minTurn/wakeCost); yields == 0 || yields > withSmallSteps/2 {
-		t.Errorf("the loop yielded %d times, and would yield %d times on an idle member", yields, withSmallSteps)
+		t.Errorf("the loop yielded %d times, want 1 to %d, which is half of the count on an idle member", yields, withSmallSteps/2)
 	}
 }
 

@@ -44,10 +44,12 @@ func TestTheQueueServesTheLightestClientFirst(t *testing.T) {
 	first, second := heavy.Enqueue(Bytes, 10), lighter.Enqueue(Bytes, 10)
 	heavy.Release(Bytes, 10)
 	if isGranted(first) || !isGranted(second) {
-		t.Error("the heavier client was served first")
+		t.Errorf("granted to the heavier client = %t and to the lighter one = %t, want false and true", isGranted(first), isGranted(second))
 	}
 }
 
+// A small request queues behind a waiting large one although it would fit, and is admitted when the large one is
+// canceled.
 func TestSmallRequestsDoNotStarveALargeOne(t *testing.T) {
 	table := newTable(t, Config{MaxBytes: 100})
 	c := open(table, "a")
@@ -62,8 +64,8 @@ func TestSmallRequestsDoNotStarveALargeOne(t *testing.T) {
 	}
 }
 
-// Wait fails after MaxQueueWait. While a client's queue is stale, its further calls fail immediately, but other clients
-// are admitted.
+// Wait fails after MaxQueueWait. Once a client has a request that has waited for staleQueue, its further calls fail
+// immediately, but other clients are admitted.
 func TestWaitRejectsAfterItsLimitAndThenAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{})

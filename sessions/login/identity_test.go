@@ -27,7 +27,7 @@ func TestLoginsAddUpToALimit(t *testing.T) {
 		t.Errorf("a repeated login returned %v with the identity %q and the user %q, want nil, %q with the same key scope, and no user", err, id.Who(), id.User(), who)
 	}
 	if err := logIn("root"); err != nil || id.User() != "root" || id.Who().User() != "root" || !id.Who().Super() {
-		t.Errorf("the superuser was not added: %v", err)
+		t.Errorf("the login of root returned %v with the user %q and the identity %q, want nil and the superuser root", err, id.User(), id.Who())
 	}
 	if copied.IsSuperuser() || len(copied.AuthIDs(false)) != MaxLogins-1 {
 		t.Error("a login affected an earlier copy of the identity")

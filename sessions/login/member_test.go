@@ -48,14 +48,14 @@ func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
 
 		var id Identity
 		if err := a.MemberProof(&id, must(SignMemberProof(member))); err != nil || !id.Verified() || !id.IsMemberNamed("m4") {
-			t.Errorf("a valid proof was not accepted: %v", err)
+			t.Errorf("with a valid proof, MemberProof() = %v, verified = %t and named m4 = %t, want nil, true and true", err, id.Verified(), id.IsMemberNamed("m4"))
 		}
 		if id.IsMemberNamed("m1") || id.IsSuperuser() {
 			t.Error("the proof grants more than the certificate's own name")
 		}
 		id = Identity{}
 		if err := must(New(Config{})).MemberProof(&id, must(SignMemberProof(member))); err != nil || id.Verified() {
-			t.Errorf("a cluster without member CAs did not ignore the proof: %v", err)
+			t.Errorf("without member CAs, MemberProof() = %v and verified = %t, want nil and false", err, id.Verified())
 		}
 	})
 }

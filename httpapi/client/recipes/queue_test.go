@@ -75,7 +75,7 @@ func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 	s.Lose(1)
 	must(t, next.DoneWith(ctx, result))
 	if exists(s, item.Path) || !exists(s, "/result") {
-		t.Error("the result has not replaced the item")
+		t.Errorf("after DoneWith(), the item exists = %t and /result exists = %t, want false and true", exists(s, item.Path), exists(s, "/result"))
 	}
 }
 
@@ -135,6 +135,8 @@ func TestPollingAnEmptyQueueWritesOnlyOnce(t *testing.T) {
 	}
 }
 
+// A worker can take, extend, return and finish an item even if the member lacks the /v1/queues and /v1/claims routes,
+// as in an older release.
 func TestAQueueWorksOnAMemberWithoutItsRoutes(t *testing.T) {
 	s, _, q := queueWith(t, 1)
 	ctx := testContext(t)
@@ -195,7 +197,7 @@ func TestTakeClaimsNothingFromAQueueThatDeniesDeletes(t *testing.T) {
 			must(t, err)
 		}
 		if item, err := takeBy(t, way, s, q); !errors.Is(err, client.NoAuth) || exists(s, "/jobs/item-0000000000/taken") {
-			t.Errorf("%s: got %+v, %v, want no_auth and no claim", way, item, err)
+			t.Errorf("%s: taking an item returned %+v, %v with a claim = %t, want no_auth and no claim", way, item, err, exists(s, "/jobs/item-0000000000/taken"))
 		}
 	}
 }
@@ -251,6 +253,8 @@ func TestTheWaitOfAConsumerGrowsWithItsDeniedItems(t *testing.T) {
 	}
 }
 
+// A member of an older release reports an item as ready even if its ACL denies the claim. Take then pauses for at least
+// deniedPause before it asks again.
 func TestDeniedItemsDoNotMakeAWorkerSpinOnAnOlderMember(t *testing.T) {
 	t.Parallel()
 	s, c, q := queueWith(t, 0)
@@ -272,7 +276,7 @@ func TestDeniedItemsDoNotMakeAWorkerSpinOnAnOlderMember(t *testing.T) {
 	q.RequiredSession = q.session.Owner
 	began := time.Now()
 	if _, err := q.Take(ctx, time.Minute); !errors.Is(err, context.Canceled) || time.Since(began) < deniedPause {
-		t.Errorf("Take() = %v after %v, want a pause between two waits", err, time.Since(began))
+		t.Errorf("Take() = %v after %v, want context.Canceled after a pause of at least %v", err, time.Since(began), deniedPause)
 	}
 }
 

@@ -110,7 +110,8 @@ func TestCounterRejectsInvalidDataAndOverflow(t *testing.T) {
 	}
 }
 
-// A cache must not miss events while it is disconnected, and an outage must not empty the list of services.
+// FollowMembers keeps its list of service instances during an outage, and then catches up with the changes that it has
+// missed. An instance disappears when its session is closed.
 func TestMembersSurviveAnOutageAndMissNothing(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
@@ -169,10 +170,10 @@ func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	}
 	f.Close()
 	if _, ok := f.Get("/app/a"); !ok || f.Err() != nil {
-		t.Error("the copy is not readable after Close")
+		t.Errorf("after Close(), Get(/app/a) found the znode = %t and Err() = %v, want true and nil", ok, f.Err())
 	}
 	if _, err := Follow(ctx, c, "no path"); err == nil {
-		t.Error("an invalid path was accepted")
+		t.Errorf("Follow(\"no path\") succeeded, want an error")
 	}
 }
 
@@ -400,7 +401,8 @@ func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	must(t, i.Done(ctx))
 }
 
-// A new item must not wake every waiter, even if the member does not serve queues.
+// On a member without the queue routes, a new item is delivered to one of 20 waiting workers, and only one other worker
+// then opens a watch.
 func TestNewItemWakesOneWaiter(t *testing.T) {
 	s, c := cluster(t)
 	s.Before(withoutQueueRoutes)
@@ -491,6 +493,7 @@ func TestJoinLeavesAPersistentZnodeAlone(t *testing.T) {
 	}
 }
 
+// Unlock, DoubleBarrier.Leave, Barrier.Lift, ReturnAfter, RemoveWatch and Session.Close work with a canceled context.
 // Programs defer these calls, so they often run after the context has ended.
 func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 	_, c := cluster(t)
@@ -530,6 +533,8 @@ func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 	must(t, s.Close(ended))
 }
 
+// An event omits its data if a later write has superseded it. The local copy of a subtree then keeps the znode's old
+// data, or hides a new znode, instead of reporting empty data.
 func TestCopyDoesNotTakeOmittedDataForEmptyData(t *testing.T) {
 	f := &Copy{znodes: tree{}}
 	f.znodes.set("/", []byte{})
@@ -582,6 +587,6 @@ func TestCanceledWorkerDoesNotWaitForAnOutageToEnd(t *testing.T) {
 		}
 	})
 	if _, err := NewQueue(session(t, c), "/queue").Take(ctx, time.Minute); !errors.Is(err, context.Canceled) || outage.Err() != nil {
-		t.Errorf("Take() = %v, want it to be canceled while the outage lasts", err)
+		t.Errorf("Take() = %v with the outage ended = %t, want context.Canceled while the outage lasts", err, outage.Err() != nil)
 	}
 }

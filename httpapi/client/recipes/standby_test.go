@@ -10,7 +10,8 @@ import (
 	"holt/httpapi/client"
 )
 
-// Two goroutines report the loss, so the test needs many leaders to see both orders.
+// If its session expires, Lead returns session_expired or no_node, even though the callback returns nil. Two goroutines
+// race to report the loss, so the test runs 50 leaders to see both orders.
 func TestLeadReportsALostSession(t *testing.T) {
 	s, c := cluster(t)
 	var leading, running sync.WaitGroup

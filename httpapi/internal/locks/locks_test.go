@@ -184,6 +184,8 @@ func TestAConflictingEntryIsRejectedAndDeleted(t *testing.T) {
 	})
 }
 
+// Release fails with bad_version for a wrong fencing token and with no_node for a caller without a queue entry. It
+// succeeds with the holder's token.
 func TestAReleaseNeedsAnEntryWithItsToken(t *testing.T) {
 	run(t, func(f *fixture) {
 		held := f.acquire("ann", exclusive)

@@ -59,6 +59,8 @@ func (m *member) acceptAtOnce(token string) *login.Identity {
 	return id
 }
 
+// A newly published signing key is accepted. Once the issuer withdraws a key, the next refresh invalidates the logins
+// and JWTs that depend on it.
 func TestAKeyRotationIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, second, issuer := jwttest.NewKey("first"), jwttest.NewKey("second"), &remoteIssuer{}

@@ -14,7 +14,8 @@ import (
 	"holt/sessions/login/jwt/jwttest"
 )
 
-// The entry names no issuer, and the server accepts only the token that is currently in the file.
+// Each fetch of the signing keys authenticates with the token that is currently in token_file. If no issuer is
+// configured, only JWTs from that token's issuer are accepted.
 func TestKeysAreFetchedWithTheCurrentTokenFile(t *testing.T) {
 	var current atomic.Pointer[jwttest.Key]
 	var accepted atomic.Value
