@@ -99,6 +99,9 @@ func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
 				break
 			}
 		}
+		if next <= last {
+			t.Errorf("the watch ended before zxid %d, want every change up to %d", next, last)
+		}
 	})
 }
 
