@@ -73,7 +73,7 @@ func TestCacheMatchesItsStore(t *testing.T) {
 					var got, want raft.Log
 					gotErr, wantErr := c.GetLog(i, &got), store.InmemStore.GetLog(i, &want)
 					if gotErr != wantErr || (wantErr == nil && (got.Index != want.Index || got.Data[0] != want.Data[0] || len(got.Data) != len(want.Data))) {
-						t.Fatalf("entry %d: %d bytes, %v; the store has %d bytes, %v", i, len(got.Data), gotErr, len(want.Data), wantErr)
+						t.Fatalf("GetLog(%d) = index %d, data %.1x (%d bytes), %v; the store has index %d, data %.1x (%d bytes), %v", i, got.Index, got.Data, len(got.Data), gotErr, want.Index, want.Data, len(want.Data), wantErr)
 					}
 				}
 			},

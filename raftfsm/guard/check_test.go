@@ -79,7 +79,7 @@ func TestAZeroedPageIsDetectedOrHarmless(t *testing.T) {
 		}
 		var bad *StoreError
 		if !errors.As(err, &bad) || bad.Reason != ReasonDamaged || bad.Path != path {
-			t.Errorf("page %d: %v, want a StoreError for the file", n, err)
+			t.Errorf("with page %d zeroed, the check returned %v, want a StoreError that reports %s as damaged", n, err, path)
 		}
 		refused++
 	}
@@ -97,11 +97,12 @@ func readAll(t *testing.T, path string, want []*raft.Log) {
 	for _, w := range want {
 		var got raft.Log
 		if err := db.GetLog(w.Index, &got); err != nil || !slices.Equal(got.Data, w.Data) {
-			t.Fatalf("%s passed the check, but entry %d is %v, %v", path, w.Index, got.Data, err)
+			t.Fatalf("%s passed the check, but GetLog(%d) = %v, %v, want %v", path, w.Index, got.Data, err, w.Data)
 		}
 	}
 }
 
+// If the child process that checks raft.db cannot start, CheckInChild returns an error that is not a StoreError.
 func TestACheckerThatCannotStartIsNotReportedAsDamage(t *testing.T) {
 	err := CheckInChild(exec.Command(filepath.Join(t.TempDir(), "no such program")), "raft.db")
 	var bad *StoreError
@@ -122,7 +123,8 @@ func TestPrefixWriterKeepsOnlyTheFirstBytes(t *testing.T) {
 	}
 }
 
-// Some damage crashes the child process with a memory fault before it can report anything.
+// If the child process that checks raft.db reports a memory fault, the error says that the file seems damaged and includes
+// the child's output. Some damage crashes the child before it can finish the check.
 func TestACheckerThatFaultsIsReportedAsDamage(t *testing.T) {
 	err := CheckInChild(exec.Command("sh", "-c", "echo fatal error: fault; exit 2"), "raft.db")
 	if err == nil || !strings.Contains(err.Error(), "seems damaged") || !strings.Contains(err.Error(), "fatal error: fault") {
@@ -139,7 +141,7 @@ func TestAFailureWithoutEvidenceIsNotDamage(t *testing.T) {
 	}
 	for _, err := range errs {
 		if text := fmt.Sprint(err); strings.Contains(text, "damaged") || !strings.Contains(text, "keep the data directory") {
-			t.Errorf("the check failed with %q, want the advice to keep the directory", text)
+			t.Errorf("the check failed with %q, want the advice to keep the directory and no mention of damage", text)
 		}
 	}
 }

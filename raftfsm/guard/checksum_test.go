@@ -117,7 +117,7 @@ func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
 		store, err := openStore(c.disk, dir, testIdentity)
 		noError(t, err)
 		if err := store.AddChecksums(c.check, "list.json"); !errors.Is(err, errKilled) || store.RefuseOlderPrograms() == nil {
-			t.Fatalf("AddChecksums() = %v, want it to be killed and the directory to stay open to older programs", err)
+			t.Fatalf("AddChecksums() = %v, want %v, after which RefuseOlderPrograms() must fail", err, errKilled)
 		}
 		noError(t, store.Close())
 		c.disk.losePower(t)
@@ -152,7 +152,7 @@ func TestAFullDiskOnlyDelaysTheChecksums(t *testing.T) {
 	noError(t, err)
 	defer store.Close()
 	if err := store.AddChecksums(nil, "list.json"); !errors.Is(err, ErrNoSpace) || store.HasChecksums() {
-		t.Fatalf("AddChecksums() = %v, want %v", err, ErrNoSpace)
+		t.Fatalf("on a full disk, AddChecksums() = %v and HasChecksums() = %t, want %v and false", err, store.HasChecksums(), ErrNoSpace)
 	}
 	noError(t, guardStores(t, Config{Raw: store}).StoreLogs(entries(201, 210, 1)))
 	disk.full = false
@@ -188,7 +188,8 @@ func TestOpenStoreRefusesABoltFileThatLostItsLastEntry(t *testing.T) {
 	}
 }
 
-// Raft reads the vote from the store for every request, so damage while the member runs matters too.
+// If the key of the stored vote is damaged while the store is open, reading the vote reports a fatal error and not a
+// missing key. Raft reads the vote for every vote request, so a check at startup is not enough.
 func TestAVoteThatDisappearsWhileTheMemberRunsIsFatal(t *testing.T) {
 	dir := checksummedDirectory(t)
 	store, err := OpenStore(dir, testIdentity)
@@ -205,11 +206,12 @@ func TestAVoteThatDisappearsWhileTheMemberRunsIsFatal(t *testing.T) {
 
 	g := guardStores(t, Config{Raw: store})
 	if _, err := g.disk.Get([]byte(keyVote)); errors.Is(err, errKeyNotFound) || len(g.fatal) != 1 {
-		t.Errorf("Get() = %v with the fatal errors %v, want one fatal error", err, g.fatal)
+		t.Errorf("Get() = %v with the fatal errors %v, want one fatal error and a result other than %v", err, g.fatal, errKeyNotFound)
 	}
 }
 
-// inspectBolt relies on details of bbolt's layout. None of them may cause a false alarm, whatever shape the tree has.
+// inspectBolt reports no damage and no gap after any of 100 random appends, deletions and shrinks. It relies on details of
+// bbolt's file layout, which must not cause a false alarm.
 func TestInspectionAcceptsEveryFileThatBoltWrites(t *testing.T) {
 	tier.Slow(t)
 	seed := tier.SeedRange(t, 1)[0]
@@ -314,7 +316,8 @@ func TestAnEntryDamagedInMemoryIsFatalAndIsNotSent(t *testing.T) {
 	}
 }
 
-// An older leader does not verify the entries that it sends. Its damage must neither be stored nor stop the receiver.
+// An append with a damaged entry gets an error that names the leader. It does not reach Raft and is not fatal for the
+// receiver. A leader of an older release does not verify the entries that it sends.
 func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
 	g := guardStores(t, Config{Raw: raft.NewInmemStore(), CheckEntry: checkValue})
 	trans, _ := transportOver(t, g.Logs)
@@ -347,6 +350,7 @@ func storeSnapshot(t *testing.T, store *Store, data []byte) (*SnapFiles, string)
 	return snaps, sink.ID()
 }
 
+// If a snapshot's file is damaged after Open, reading it fails with a checksum error before all bytes are returned.
 func TestASnapshotDamagedWhileItIsSentStaysIncomplete(t *testing.T) {
 	dir := checksummedDirectory(t)
 	store, err := OpenStore(dir, testIdentity)

@@ -79,6 +79,8 @@ func guardStores(t *testing.T, c Config) *guarded {
 	return g
 }
 
+// After a write fails with an I/O error, reads and writes return that error even if the disk recovers. No further write
+// reaches the disk, and the error is reported as fatal once.
 func TestAllCallsFailAfterTheFirstWriteError(t *testing.T) {
 	syncFailed := errors.New("fdatasync: input/output error")
 	writes := map[string]func(*guarded) error{
@@ -270,7 +272,7 @@ func TestASlowAppendIsReportedToObserveAndCountedAsAStall(t *testing.T) {
 			t.Errorf("observed %v, %d entries, %d bytes, want 3s, 2 and 120", took, count, bytes)
 		}
 		if stall.Longest() != 0 {
-			t.Error("Longest() is not zero after the append finished")
+			t.Errorf("Longest() = %v after the append finished, want 0", stall.Longest())
 		}
 	})
 }

@@ -39,7 +39,8 @@ func startDurableWait(g *guarded, index uint64, stop chan struct{}) chan error {
 	return result
 }
 
-// An early append is one that returns before its sync has finished.
+// An early append is one that returns before its sync has finished. GetLog returns its entries at once, but Durable blocks
+// until they are synced.
 func TestAnEarlyAppendIsReadAtOnceAndDurableLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, raw := newEarlyStores(t)
@@ -78,7 +79,7 @@ func TestAnEarlyAppendCountsAsAStallUntilItIsDurable(t *testing.T) {
 		raw.synced <- nil
 		synctest.Wait()
 		if stall.Longest() != 0 {
-			t.Error("Longest() is not zero after the sync finished")
+			t.Errorf("Longest() = %v after the sync finished, want 0", stall.Longest())
 		}
 	})
 }
@@ -189,7 +190,8 @@ func TestAppendEntriesReturnsOnlyAfterTheLeadersSync(t *testing.T) {
 	})
 }
 
-// The next leader may resend entries that a former leader has not yet synced. Raft would acknowledge them at once.
+// While a member has entries that it appended as leader and has not yet synced, its transport withholds an incoming append
+// from Raft. The next leader may resend those entries, and Raft would acknowledge them at once.
 func TestAnIncomingAppendWaitsUntilEarlyEntriesAreDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, raw := newEarlyStores(t)

@@ -89,6 +89,8 @@ func TestANewDirectoryNeedsANameAndACluster(t *testing.T) {
 	}
 }
 
+// OpenStore refuses a data directory that belongs to another member or cluster, or in which a file is missing, damaged or
+// copied from another directory. The error has the matching reason, a path and advice. An untouched directory opens.
 func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 	tier.Slow(t)
 	remove := func(name string) func(*testing.T, string) {

@@ -58,6 +58,8 @@ func leaderSurvivesInstall(t *testing.T, patience time.Duration) (stays bool) {
 	return stays
 }
 
+// A leader remains leader while its only running follower spends four seconds restoring a snapshot, because the follower's
+// transport acknowledges heartbeats in Raft's place. With that feature off (Patience 0), the leader steps down.
 func TestALeaderKeepsItsLeaseWhileItsQuorumInstallsASnapshot(t *testing.T) {
 	if leaderSurvivesInstall(t, 0) {
 		t.Error("the leader kept its lease even with Patience 0; is the guard still needed?")
@@ -93,6 +95,8 @@ func respondsWhileRaftIsBusy(t *testing.T, req raft.AppendEntriesRequest, hangs 
 	return responded
 }
 
+// While Raft consumes no requests, the transport itself acknowledges a heartbeat (an empty append) of the current term. It
+// acknowledges no other append, and none while the disk hangs.
 func TestTheTransportAcknowledgesOnlyCurrentHeartbeatsWhileRaftIsBusy(t *testing.T) {
 	for _, c := range []struct {
 		name  string

@@ -75,8 +75,8 @@ func TestAddingAJournalSurvivesACrashAtAnyStep(t *testing.T) {
 	}
 }
 
-// A program that predates the journal decodes the identity file in this way. It prints the error and advises deleting the
-// directory, so the error itself must warn against that.
+// Decoding the current identity file as a release without the journal does fails with an error that says "DO NOT DELETE".
+// Such a release prints the error and advises deleting the directory, so the error itself must warn against that.
 func TestAnOlderProgramRefusesADirectoryWithAJournal(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join(usedDirectory(t), IdentityFile))
 	noError(t, err)

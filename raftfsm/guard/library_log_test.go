@@ -16,7 +16,8 @@ import (
 	"holt/raftfsm/guard/guardtest"
 )
 
-// skipBoundaryCheck and skipCompacted clear the previous entry of an append that is known to match.
+// The Raft library rejects an append whose previous entry has the wrong term, but accepts the same append with
+// PrevLogEntry and PrevLogTerm set to zero. skipBoundaryCheck and skipCompacted rely on this.
 func TestLibrarySkipsTheConsistencyCheckWithoutAPreviousEntry(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 3, 2)})
@@ -26,7 +27,7 @@ func TestLibrarySkipsTheConsistencyCheckWithoutAPreviousEntry(t *testing.T) {
 		}
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
 		if !v.appendEntries(req).Success || v.LastIndex() != 5 || v.CommitIndex() != 4 {
-			t.Errorf("without a previous entry, the log ends at %d and is committed up to %d, want 5 and 4", v.LastIndex(), v.CommitIndex())
+			t.Errorf("without a previous entry, the log ends at %d and is committed up to %d, want a successful append, 5 and 4", v.LastIndex(), v.CommitIndex())
 		}
 		var kept raft.Log
 		noError(t, v.store.GetLog(2, &kept))
@@ -46,7 +47,8 @@ func TestLibraryCommitsEntriesThatAnAppendHasNotMatched(t *testing.T) {
 	})
 }
 
-// Transport.AppendEntries returns ErrNotStored for a rejection without NoRetryBackoff.
+// The Raft library sets NoRetryBackoff when it rejects an append whose previous entry is missing or has another term, but
+// not when its write fails. Transport.AppendEntries uses the difference to return ErrNotStored.
 func TestLibrarySetsNoRetryBackoffOnlyForAMismatch(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.store.intercept(func(string) error { return errors.New("disk full") })
@@ -80,8 +82,9 @@ func TestLibraryKeepsItsLastIndexAfterAFailedReplacement(t *testing.T) {
 	})
 }
 
-// limitAppend and raftfsm's retries shorten a request in place, and early appends delay the response until the leader's
-// own copy is durable. The leader must count exactly the entries that are left in the request, and only then.
+// If the transport removes entries from an append request, the Raft library resends them in the next one, and commits no
+// entry before the response to the request that carried it. holt relies on this when it shortens a request in place or
+// delays a response until the leader's own copy is durable.
 func TestLibraryCountsTheEntriesLeftInARequestOnceItReturns(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1})
@@ -110,7 +113,8 @@ func TestLibraryCountsTheEntriesLeftInARequestOnceItReturns(t *testing.T) {
 	})
 }
 
-// Transport.Fill extends a request in place, even beyond the index up to which the library meant to replicate.
+// If the transport adds entries to an append request, as Transport.Fill does, the Raft library starts its next append
+// after the added entries.
 func TestLibraryContinuesAfterTheEntriesAddedToARequest(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1})
@@ -139,8 +143,9 @@ func TestLibraryContinuesAfterTheEntriesAddedToARequest(t *testing.T) {
 	})
 }
 
-// Transport.canAcknowledge and raftfsm's isHeartbeat recognize heartbeats by their empty fields. A response that has only
-// the term must renew the lease, even while an append is still waiting.
+// A leader whose follower acknowledges only heartbeats (appends without entries, a previous entry or a commit index)
+// remains leader and commits nothing. Transport.canAcknowledge and raftfsm's isHeartbeat recognize heartbeats by those
+// empty fields.
 func TestLibraryRenewsItsLeaseWithEmptyHeartbeats(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.elect()
@@ -185,7 +190,8 @@ func TestLibraryStoresNoEntryThatItRefusedToEnqueue(t *testing.T) {
 	})
 }
 
-// Snaps and acknowledgeApplied keep such a snapshot from the library.
+// The Raft library restores a snapshot at index 2 although it has committed up to index 5, and its applied index becomes
+// 2. Snaps and acknowledgeApplied therefore keep such a snapshot from the library.
 func TestLibraryInstallsASnapshotThatIsOlderThanItsState(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 5, 1), LeaderCommitIndex: 5})
@@ -247,7 +253,8 @@ func TestLibraryLaysOutSnapshotFilesAsExpected(t *testing.T) {
 	}
 }
 
-// Logs.GuardConfigurations makes this failure fatal.
+// If a leader cannot store the entry that removes a member, RemoveServer fails, but the Raft library still drops the
+// member from its configuration. Logs.GuardConfigurations therefore makes this failure fatal.
 func TestLibraryAdoptsAConfigurationThatItCouldNotStore(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.elect()

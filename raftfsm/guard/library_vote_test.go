@@ -12,7 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Stable and raftfsm's voteStore recognize the library's private keys, and expect the candidate last.
+// To grant a vote in a new term, the Raft library writes the current term, the vote's term and the candidate, in that
+// order. Stable and raftfsm's voteStore rely on the order and on the names of the keys.
 func TestLibraryStoresTermThenVoteTermThenCandidate(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		if !v.requestVote(bareHeader("b", "b"), 2, 1) {
@@ -72,8 +73,9 @@ func TestLibraryRecognizesAMissingKeyByItsErrorText(t *testing.T) {
 	}
 }
 
-// withSenderIdentity relies on the address being compared as opaque bytes. Stable.SetTermAndVote relies on the vote
-// being read from the store for each request, and has to allow for the logs not being compared again.
+// The Raft library repeats a stored vote for a candidate with the stored address, even with another ID and a shorter log,
+// and denies a candidate with another address. withSenderIdentity relies on addresses being compared as opaque bytes, and
+// Stable.SetTermAndVote on the vote being read from the store for each request.
 func TestLibraryGrantsAStoredVoteAgainByAddressAlone(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		noError(t, v.store.SetUint64([]byte(keyVoteTerm), 2))
@@ -87,8 +89,9 @@ func TestLibraryGrantsAStoredVoteAgainByAddressAlone(t *testing.T) {
 	})
 }
 
-// raftfsm's voteStore tells a candidacy from an adopted term by the state, and predicts the address in the member's vote
-// for itself. No request may leave before the term is stored, because the candidate decides only then whether to withdraw.
+// The Raft library is in the Candidate state while it stores the term of its own election, and in the Follower state while
+// it stores a term learned from another member. It sends no request before the term is stored. raftfsm's voteStore uses
+// the state to tell the two apart, and can still withdraw a candidacy during the write.
 func TestLibraryStoresItsOwnTermAsACandidateAndAnAdoptedTermAsAFollower(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		var states []raft.RaftState
@@ -122,8 +125,9 @@ func TestLibraryStoresItsOwnTermAsACandidateAndAnAdoptedTermAsAFollower(t *testi
 	})
 }
 
-// raftfsm's voteStore refuses the vote of a member that may not vote, and of a candidate that has withdrawn. The
-// candidate must not count that vote, and must remain free to vote for another.
+// While votes cannot be stored, a candidate does not count its vote for itself and grants none to a rival. Once the store
+// works, it can vote for the rival in the same term. raftfsm's voteStore relies on this when it fails the write to keep a
+// member from voting.
 func TestLibraryDoesNotCountAVoteThatItCouldNotStore(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.store.intercept(func(write string) error {
@@ -189,14 +193,16 @@ func TestLibraryStoresAnUnchangedTermAndPanicsIfThatFails(t *testing.T) {
 	}
 }
 
-// raftfsm's halfBootstrapped recognizes a crash between these writes.
+// BootstrapCluster writes term 1 and then log entry 1, and nothing else. raftfsm's halfBootstrapped recognizes a crash
+// between these writes.
 func TestLibraryBootstrapsWithTermOneAndThenEntryOne(t *testing.T) {
 	v := &bareVoter{t: t, store: &spyStore{InmemStore: raft.NewInmemStore()}}
 	noError(t, raft.BootstrapCluster(bareConfig(), v.store, v.store, raft.NewInmemSnapshotStore(), nil, bareServers))
 	v.wantWrites(keyCurrentTerm+"=1", "append 1")
 }
 
-// Transport.ElectNow sends a request without a sender or a term.
+// A TimeoutNow request without a sender or a term, as Transport.ElectNow sends it, makes a follower request votes for the
+// next term at once, marked as a leadership transfer.
 func TestLibraryStartsAnElectionOnAnAnonymousTimeoutNow(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 1})
@@ -209,7 +215,8 @@ func TestLibraryStartsAnElectionOnAnAnonymousTimeoutNow(t *testing.T) {
 	})
 }
 
-// raftfsm's checkHeartbeatTimeout relies on the check being immediate, and on it sparing a leader that is not silent.
+// Lowering the heartbeat timeout makes a follower check it at once. The follower becomes a candidate only if the leader
+// has been silent for the whole timeout. raftfsm's checkHeartbeatTimeout relies on this.
 func TestLibraryChecksTheHeartbeatTimeoutWhenItIsLowered(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 1})
@@ -224,8 +231,8 @@ func TestLibraryChecksTheHeartbeatTimeoutWhenItIsLowered(t *testing.T) {
 	})
 }
 
-// raftfsm's holdElectionTimer changes the timeout of a running candidacy, and expects it to cover the election that follows
-// the pre-vote.
+// Raising the timeouts during a pre-vote prolongs the election that follows. After they are lowered again, the next
+// pre-vote starts within one to two timeouts. raftfsm's holdElectionTimer relies on this.
 func TestLibraryRestartsACandidatesTimerWhenTheTimeoutsChange(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		const hold = 10 * time.Second
@@ -262,7 +269,9 @@ func TestLibraryTreatsAnEmptyVoteOrPreVoteResponseAsADenial(t *testing.T) {
 	})
 }
 
-// raftfsm's awaitMainLoop and reconfigure use this call to wait for the main loop.
+// BootstrapCluster with an empty configuration fails on a follower, a candidate and a leader, and returns only after the
+// writes that Raft's main loop has in progress. raftfsm's awaitMainLoop and reconfigure use the call to wait for that
+// loop.
 func TestLibraryRejectsAnEmptyBootstrapOnItsMainLoop(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		bootstrap := func() {

@@ -195,6 +195,6 @@ func TestDirectoryStaysLockedWhileTheLogFileIsClosed(t *testing.T) {
 	defer store.Close()
 	noError(t, store.db.store.Close())
 	if other, err := OpenStore(dir, testIdentity); reasonOf(t, other, err) != ReasonLocked {
-		t.Error("a second process could open the data directory of a running member")
+		t.Errorf("a second OpenStore() while raft.db is closed = %v, want ReasonLocked", err)
 	}
 }

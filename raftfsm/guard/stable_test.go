@@ -117,7 +117,7 @@ func TestVoteSurvivesRestart(t *testing.T) {
 		t.Errorf("vote %d for %q, term %d; want 7 for b, term 8", term, candidate, current)
 	}
 	if err := again.Set([]byte(keyVoteCandidate), []byte("c")); err == nil {
-		t.Error("a candidate without a term was stored")
+		t.Errorf("Set(%s) succeeded before the vote's term was set, want an error", keyVoteCandidate)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestStallReportsTheLongestRunningCall(t *testing.T) {
 			t.Errorf("Longest() = %v, want 2s", got)
 		}
 		if s.Stalled(2*time.Second) || !s.Stalled(1999*time.Millisecond) || s.Stalled(0) {
-			t.Error("Stalled() is wrong after 2s, want true for a limit of 1999ms, and false for 2s and 0")
+			t.Errorf("after 2s, Stalled(2s) = %t, Stalled(1999ms) = %t and Stalled(0) = %t, want false, true and false", s.Stalled(2*time.Second), s.Stalled(1999*time.Millisecond), s.Stalled(0))
 		}
 		endFirst()
 		if got := s.Longest(); got != time.Second {

@@ -57,7 +57,8 @@ func guardTransport(t *testing.T, inner Underlying) *Transport {
 	return g
 }
 
-// The library's heartbeat handler runs on the connection's goroutine and races with the main loop (hashicorp/raft#695).
+// The guarded transport delivers a heartbeat to the Consumer channel, which Raft's main loop reads. The library's own
+// transport calls the heartbeat handler instead, which races with the main loop (hashicorp/raft#695).
 func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	stock := heartbeatGoesTo(t, func(n *raft.NetworkTransport) raft.Transport { return n })
 	if stock != "handler" {

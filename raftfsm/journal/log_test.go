@@ -222,7 +222,7 @@ func TestAppendsWithAFullBackingStore(t *testing.T) {
 		}
 		n-- // the last was refused
 		if !errors.Is(err, errFull) || n != simCapacity/blockBytes {
-			t.Fatalf("after %d appends, StoreLogs() = %v, want errFull exactly when the journal is full", n, err)
+			t.Fatalf("after %d appends, StoreLogs() = %v, want errFull after %d", n, err, simCapacity/blockBytes)
 		}
 		must(t, checkEntries(l, 1, n))
 		time.Sleep(time.Minute)

@@ -357,7 +357,8 @@ func simulate(t *testing.T, seed uint64) {
 	})
 }
 
-// The log still opens after several consecutive starts fail to sync their marks and the power is then lost.
+// The log still opens after several consecutive starts fail to sync the journal's header (the marks) and the power is then
+// lost.
 func TestMarksSurviveStartsThatFail(t *testing.T) {
 	for seed := range uint64(200) {
 		m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: modelLog{}, left: -1}
@@ -365,7 +366,7 @@ func TestMarksSurviveStartsThatFail(t *testing.T) {
 		for range generations - 1 {
 			m.left, m.failing = 3, true // two copies and a sync
 			if _, err := m.open(); !errors.Is(err, errSync) {
-				t.Fatalf("open() = %v, want errSync", err)
+				t.Fatalf("seed %d: open() = %v, want errSync", seed, err)
 			}
 		}
 		m.losePower()
@@ -376,8 +377,8 @@ func TestMarksSurviveStartsThatFail(t *testing.T) {
 	}
 }
 
-// The sync of new marks fails. The next start still reads them, finds the backing store full, and is killed. A power
-// loss after that must not lose an acknowledged entry.
+// Acknowledged entries survive this sequence: a sync of the journal's header (the marks) fails, the next start reads the
+// unsynced header, finds the backing store full and is killed, and then the power is lost.
 func TestStartOnAFullDiskDoesNotRelyOnUnsyncedMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(300) {
@@ -391,7 +392,7 @@ func TestStartOnAFullDiskDoesNotRelyOnUnsyncedMarks(t *testing.T) {
 			time.Sleep(2 * SealEvery)
 			m.left, m.failing = 4, true // the record, two copies and a sync
 			if err := l.StoreLogs(entryRange(3, 3)); !errors.Is(err, errSync) {
-				t.Fatalf("StoreLogs() = %v, want errSync", err)
+				t.Fatalf("seed %d: StoreLogs() = %v, want errSync", seed, err)
 			}
 			m.left, m.failing, m.full = 1+int(seed%10), false, true
 			_, _ = m.open()

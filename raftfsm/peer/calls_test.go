@@ -173,7 +173,7 @@ func TestABlockedHandlerHoldsSendersBack(t *testing.T) {
 					t.Errorf("Send() accepted %d bytes, want at most %d", sent*frame, limit)
 				}
 				if c.out.frames > QueueFrames || len(c.out.buf) > QueueBytes {
-					t.Errorf("queue holds %d frames, %d bytes, want at most QueueFrames and QueueBytes", c.out.frames, len(c.out.buf))
+					t.Errorf("the queue holds %d frames and %d bytes, want at most %d and %d", c.out.frames, len(c.out.buf), QueueFrames, QueueBytes)
 				}
 				blocked := make(chan error)
 				go func() { blocked <- c.Send(t.Context(), kindBlock, payload) }()
@@ -191,6 +191,8 @@ func TestABlockedHandlerHoldsSendersBack(t *testing.T) {
 	}
 }
 
+// Handlers of a route that is not Ordered run concurrently, up to MaxConcurrentCalls on a connection. Further calls wait
+// and then succeed.
 func TestUnorderedCallsRunTogetherUpToTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int64

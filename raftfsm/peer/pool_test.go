@@ -40,11 +40,11 @@ func TestAPoolReusesOneConnectionForAMember(t *testing.T) {
 		}
 		for range 10 {
 			if c, err := p.Get(t.Context(), at("ash")); c != first || err != nil {
-				t.Errorf("Get() did not return the first connection; error: %v", err)
+				t.Errorf("a repeated Get() = %p, %v, want the first connection %p", c, err, first)
 			}
 		}
 		if c, ok := p.Try(at("ash")); !ok || c != first {
-			t.Error("Try() did not return the first connection")
+			t.Errorf("Try() = %p, %t, want the first connection %p", c, ok, first)
 		}
 		if n.Conns() != 1 {
 			t.Errorf("%d connections, want 1", n.Conns())
@@ -110,7 +110,7 @@ func TestPoolReportsALostConnectionAndRedials(t *testing.T) {
 			t.Fatalf("Get() after the restart: same connection = %v, error %v, want a new connection", c == old, err)
 		}
 		if took := time.Since(start); took > BackoffMax {
-			t.Errorf("redialed after %v, want at most BackoffMax", took)
+			t.Errorf("the pool redialed after %v, want at most %v", took, BackoffMax)
 		}
 		if _, err := c.Call(t.Context(), kindEcho, nil); err != nil {
 			t.Errorf("Call() on the new connection failed: %v", err)
@@ -149,7 +149,8 @@ func TestAPoolRedialsWithExponentialBackoff(t *testing.T) {
 	})
 }
 
-// In addition, the pool does not reconnect, and a Get that is waiting for a dropped target returns ErrClosed.
+// Pool.Drop closes the connection to a member, and neither reconnects nor calls OnDown. A Get that is waiting for a
+// dropped member returns ErrClosed.
 func TestDropClosesTheConnectionWithoutCallingOnDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -255,7 +256,7 @@ func TestAPoolRecordsAnUnreachableMemberAsAFailureOnlyAfterAGracePeriod(t *testi
 		for want := range 2 {
 			time.Sleep(startGrace - time.Second)
 			if got := tasks.Failures(); len(got) != want {
-				t.Errorf("Failures() = %v, want %d", got, want)
+				t.Errorf("check %d: Failures() = %v, want %d failures (the grace period ends between checks 1 and 2)", want+1, got, want)
 			}
 		}
 	})

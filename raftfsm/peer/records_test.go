@@ -54,7 +54,7 @@ func TestDamagedRecordsAreNeverDelivered(t *testing.T) {
 		damaged := slices.Clone(wire)
 		damaged[bit/8] ^= 1 << (bit % 8)
 		if got, err := decodeRecords(damaged); !errors.Is(err, errDamaged) || !bytes.HasPrefix(message, got) {
-			t.Errorf("with bit %d flipped, read %q, error %v, want errDamaged", bit, got, err)
+			t.Errorf("with bit %d flipped, read %q, error %v, want errDamaged and at most the first message %q", bit, got, err, message)
 		}
 	}
 	if got, err := decodeRecords(wire[len(wire)/2:]); !errors.Is(err, errDamaged) {

@@ -123,7 +123,8 @@ func TestMembersTalkInTLS(t *testing.T) {
 	}
 }
 
-// The listener also logs the reason for each refusal.
+// A member that requires TLS refuses a dialer without TLS, without the shared secret, or with a certificate that is
+// untrusted, outside its validity period or not issued to that member. It logs the reason for each refusal.
 func TestDialerWithInvalidCredentialsIsRefused(t *testing.T) {
 	now := func() time.Time { return time.Now() }
 	tests := []struct {
@@ -176,7 +177,8 @@ func TestDialerWithInvalidCredentialsIsRefused(t *testing.T) {
 	}
 }
 
-// The dialer's error also describes the problem with the certificate.
+// Dial fails if the listener's certificate is untrusted, expired, another member's or a client's, and the error says
+// which. Except for another member's certificate, the listener also logs that its certificate was refused.
 func TestDialerRejectsAnInvalidListenerCertificate(t *testing.T) {
 	for wantText, issue := range map[string]func(t *testing.T, clusterCA *certs.Authority) *certs.Set{
 		"signed by \"elm\"": func(t *testing.T, clusterCA *certs.Authority) *certs.Set {
@@ -383,7 +385,8 @@ func TestRequiredTLSNeverFallsBackToPlaintext(t *testing.T) {
 	})
 }
 
-// Existing connections keep working after the rotation.
+// Dials fail once the listener's certificate has expired, and succeed after it is replaced. A connection that was opened
+// earlier keeps working.
 func TestRotatedCertificateAppliesToNewConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, clusterCA, otherCA := peertest.New(), ca(t, "oak"), ca(t, "elm")
@@ -427,7 +430,7 @@ func TestAnInterruptedHandshakeIsNotDescribedAsFailedAuthentication(t *testing.T
 			for _, name := range []string{"frozen", "killed"} {
 				_, err := dialer.Dial(t.Context(), at(name), nil)
 				if err == nil || strings.Contains(err.Error(), "authentication") || strings.Contains(err.Error(), "?") {
-					t.Errorf("Dial(%s) = %v, want an interrupted connection", name, err)
+					t.Errorf("Dial(%s) = %v, want an error without the word \"authentication\" or a question mark", name, err)
 				}
 			}
 		}

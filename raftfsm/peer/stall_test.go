@@ -55,6 +55,7 @@ func TestRaftRequestMayBeSlowButMustNotStall(t *testing.T) {
 	})
 }
 
+// An idle connection stays open, but the receiver closes it if a frame remains incomplete for UserTimeout.
 func TestStalledFrameEndsTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()

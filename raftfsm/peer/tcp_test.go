@@ -176,7 +176,7 @@ func TestFailedAcceptIsReportedAndRetried(t *testing.T) {
 	}
 	c.Close()
 	if got := tasks.Failures(); len(got) != 1 || got[0].Error != "too many open files" {
-		t.Errorf("Failures() = %v, want that of the listener", got)
+		t.Errorf("Failures() = %v, want only \"too many open files\"", got)
 	}
 }
 

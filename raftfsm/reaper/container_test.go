@@ -13,6 +13,7 @@ const (
 	linger = znode.ContainerLinger * time.Millisecond
 )
 
+// A container stays while it has children, and is deleted ContainerLinger (the linger time) after its last child.
 func TestEmptyContainerIsDeletedAfterTheLingerTime(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"))
@@ -34,7 +35,8 @@ func TestEmptyContainerIsDeletedAfterTheLingerTime(t *testing.T) {
 	})
 }
 
-// Each deletion of a container's last child restarts the linger time. Setting the container's data does not.
+// A container is deleted once it has been empty for ContainerLinger (the linger time). Each deletion of its last child
+// restarts that time. Setting the container's data does not.
 func TestReusingAContainerRestartsItsLingerTime(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"))
@@ -56,7 +58,8 @@ func TestReusingAContainerRestartsItsLingerTime(t *testing.T) {
 	})
 }
 
-// The grace period starts when the container is created, and setting its data does not extend it.
+// A container that never had a child is deleted ContainerGrace after its creation. Setting its data does not extend that
+// time.
 func TestUnusedContainerIsDeletedAfterTheGracePeriod(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"))
@@ -161,8 +164,8 @@ func TestStaleDeletionDoesNotMatchARecreatedContainer(t *testing.T) {
 	})
 }
 
-// A container that its own transaction empties gets the linger time, one that never had a child gets the grace period,
-// and one with a child stays.
+// A container that is created, given a child and emptied in one transaction is deleted after ContainerLinger. One that
+// never had a child stays for the longer ContainerGrace, and one with a child is not deleted.
 func TestContainerDeadlineDependsOnTheResultOfItsTransaction(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(container("/used"), persistent("/used/a"), remove("/used/a"))
@@ -198,7 +201,7 @@ func TestReapingIsPaced(t *testing.T) {
 				f.wantPaths()
 				batches := f.proposed()
 				if took := batches[len(batches)-1].at.Sub(began); took < least-batchPause {
-					t.Errorf("deleting %d containers took %v, want at least %v", n, took, least)
+					t.Errorf("deleting %d containers took %v, want at least %v", n, took, least-batchPause)
 				}
 				for i, b := range batches {
 					within := len(b.paths)
@@ -206,7 +209,7 @@ func TestReapingIsPaced(t *testing.T) {
 						within += len(batches[j].paths)
 					}
 					if within > MaxPerSecond+BatchSize || len(b.paths) > BatchSize {
-						t.Fatalf("batch %d has %d paths, with %d in the last second, want at most BatchSize and MaxPerSecond+BatchSize", i, len(b.paths), within)
+						t.Fatalf("batch %d has %d paths, with %d in the last second, want at most %d and %d", i, len(b.paths), within, BatchSize, MaxPerSecond+BatchSize)
 					}
 				}
 				if f.reaped[znode.Container] != n {

@@ -139,7 +139,7 @@ func TestARejectedZnodeThatOvertookIsRetriedOnlyAfterRetryAfter(t *testing.T) {
 
 // Znodes with a short TTL get extra time after a clock jump. During that time, they are neither deleted ahead of the
 // backlog nor counted in it.
-func TestASparedZnodeNeitherOvertakesNorCountsAsBacklog(t *testing.T) {
+func TestAZnodeWithExtraTimeAfterAClockJumpIsNeitherDeletedNorCountedAsBacklog(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.flood(keyPath, 0, 3*MaxPerSecond, 2*time.Minute)
 		f.advance(110 * time.Second)

@@ -12,6 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
+// An expired znode is not deleted while the member is a follower, or a leader whose state is behind. It is deleted once
+// the leader has caught up.
 func TestOnlyAnUpToDateLeaderReaps(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.set(func() { f.leads = false })
@@ -28,7 +30,8 @@ func TestOnlyAnUpToDateLeaderReaps(t *testing.T) {
 	})
 }
 
-// The delay lets renewals that were waiting for a leader be applied first.
+// In each new term, the leader waits for LeaderGrace before it deletes expired znodes. The delay lets renewals that were
+// waiting for a leader be applied first.
 func TestNewLeaderWaitsBeforeReaping(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		const justBefore = 10 * time.Millisecond
@@ -189,6 +192,7 @@ func TestRejectedDeletionsDoNotStarveOthers(t *testing.T) {
 	})
 }
 
+// Tree.Due yields the znodes that can expire in strictly increasing order of dueKey, the reaper's own sort key.
 func TestDueKeyOrderMatchesTreeDue(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	m := znode.NewMachine()

@@ -8,7 +8,7 @@ import (
 func (f *fake) leap(d time.Duration) { f.set(func() { f.ahead += d }) }
 
 // After a forward clock jump, a znode with a TTL of up to a minute gets one more full TTL.
-func TestALeapSparesShortTTLsForOneTTL(t *testing.T) {
+func TestAClockJumpGivesZnodesWithShortTTLsOneMoreTTL(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/short", 10*time.Second), withTTL("/minute", time.Minute), withTTL("/long", time.Minute+time.Millisecond))
 		f.leap(2 * time.Minute)
@@ -22,7 +22,7 @@ func TestALeapSparesShortTTLsForOneTTL(t *testing.T) {
 }
 
 // Repeated clock jumps do not keep a znode alive unless its data is also set.
-func TestFurtherLeapsSpareOnlyARenewedZnode(t *testing.T) {
+func TestRepeatedClockJumpsKeepOnlyARenewedZnodeAlive(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/renewed", 10*time.Second), withTTL("/abandoned", 10*time.Second))
 		for round := range 40 {
@@ -36,8 +36,9 @@ func TestFurtherLeapsSpareOnlyARenewedZnode(t *testing.T) {
 	})
 }
 
-// The extra TTL after a clock jump starts at the jump, not at the election.
-func TestANewLeaderCountsFromTheLeapThatItSawAsAFollower(t *testing.T) {
+// After a forward clock jump, a znode with a short TTL gets one more TTL. That time starts at the jump, even if the member
+// becomes leader only later.
+func TestANewLeaderCountsTheExtraTTLFromAClockJumpThatItSawAsAFollower(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/claim", 30*time.Second))
 		f.set(func() { f.leads = false })
@@ -51,7 +52,8 @@ func TestANewLeaderCountsFromTheLeapThatItSawAsAFollower(t *testing.T) {
 	})
 }
 
-// A forward clock jump is detected even if the clock was further ahead earlier and was then set back.
+// A znode with a short TTL gets one more TTL after a forward clock jump (a leap), even if the clock was further ahead
+// earlier and was then set back.
 func TestALeapAfterASetbackSparesShortTTLs(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.leap(time.Hour)

@@ -83,7 +83,7 @@ func TestPassedDeadlineFailsEvenIfSocketIsReady(t *testing.T) {
 		requireError(t, err, "write", os.ErrDeadlineExceeded)
 		c.SetDeadline(time.Time{})
 		if err := readByte(c); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Read() after the deadline was cleared = %v, want nil", err)
 		}
 	})
 }
@@ -119,10 +119,10 @@ func TestADeadlineThatWasClearedOrExtendedDoesNotFire(t *testing.T) {
 			}
 			time.AfterFunc(3*brief, func() { peer.Write([]byte("x")) })
 			if err := readByte(c); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Read() after SetDeadline(%v) = %v, want nil", later, err)
 			}
 			if _, err := c.Write([]byte("x")); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Write() after SetDeadline(%v) = %v, want nil", later, err)
 			}
 		}
 	})

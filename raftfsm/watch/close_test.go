@@ -19,7 +19,7 @@ func TestClose(t *testing.T) {
 	s.Close()
 	s.Close()
 	if n, upTo, lost := s.Take(make([]*Message, 9)); n != 0 || upTo != 1 || lost {
-		t.Errorf("after Close(), Take() returned %d messages up to %d, want 0 up to 1", n, upTo)
+		t.Errorf("after Close(), Take() returned %d messages up to %d, lost = %t, want 0 up to 1 and no loss", n, upTo, lost)
 	}
 	if n, _ := r.hub.Streams(); n != 1 {
 		t.Errorf("%d subscriptions remain, want 1", n)
@@ -40,7 +40,7 @@ func TestClose(t *testing.T) {
 	}
 	other.Close()
 	if n, _ := r.hub.Streams(); n != 0 || len(r.hub.index.at)+r.hub.index.n > 0 {
-		t.Errorf("%d subscriptions are left, want none, and an empty index", n)
+		t.Errorf("%d subscriptions and %d index entries are left, want none", n, len(r.hub.index.at)+r.hub.index.n)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestCloseAtAnyTime(t *testing.T) {
 				closed.Wait()
 				_, closedAt, _ := s.Take(buf)
 				if n, upTo, lost := s.Take(buf); n != 0 || upTo != closedAt || lost {
-					t.Errorf("after Close(), Take() returned %d messages up to %d, want 0 up to %d", n, upTo, closedAt)
+					t.Errorf("after Close(), Take() returned %d messages up to %d, lost = %t, want 0 up to %d and no loss", n, upTo, lost, closedAt)
 				}
 			})
 		}
@@ -82,7 +82,7 @@ func TestCloseAtAnyTime(t *testing.T) {
 		takers.Wait()
 	}
 	if n, _ := r.hub.Streams(); n != 0 || len(r.hub.index.at) != 0 || r.hub.pending.Load() != 0 {
-		t.Errorf("%d subscriptions and %d bytes are left, want none, and an empty index", n, r.hub.pending.Load())
+		t.Errorf("%d subscriptions, %d indexed paths and %d queued bytes are left, want none", n, len(r.hub.index.at), r.hub.pending.Load())
 	}
 }
 

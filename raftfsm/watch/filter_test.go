@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Each filter selects the expected events from the same transactions, both live and from the history.
+// Each filter selects the expected events from the same transactions, both live and from the event buffer.
 func TestFilters(t *testing.T) {
 	steps := [][]znode.Op{
 		1:  {create("/a")},

@@ -133,7 +133,8 @@ func TestFlushedWaitsForEveryOpenStreamOfTheSession(t *testing.T) {
 	})
 }
 
-// Flushed also waits for events that are still unread in the history, and for a loss that has not been reported.
+// Flushed blocks until a session's lagging stream has read its events from the event buffer and sent them. If the buffer
+// has dropped them, Flushed blocks until the stream has reported the loss.
 func TestFlushedWaitsForALaggingStream(t *testing.T) {
 	runFlushTest(t, func(t *testing.T, r *rig, o znode.Owner) {
 		z := r.Zxid()

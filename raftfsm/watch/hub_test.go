@@ -18,7 +18,7 @@ func lines(first, last znode.Zxid) (want []string) {
 	return want
 }
 
-// A subscriber whose queue overflows catches up from the history, misses no event, and becomes live again.
+// A subscriber whose queue overflows catches up from the event buffer, misses no event, and becomes live again.
 func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 	r := newRig(t)
 	r.doAndPublish(create("/a"))
@@ -43,7 +43,7 @@ func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 	}
 	r.want(s, lines(2+MaxPending, 101+MaxPending)...)
 	if s.behind || cap(s.pending) > maxIdleQueue {
-		t.Errorf("after catching up, behind = %t and the queue's capacity is %d, want false and at most maxIdleQueue", s.behind, cap(s.pending))
+		t.Errorf("after catching up, behind = %t and the queue's capacity is %d, want false and at most %d", s.behind, cap(s.pending), maxIdleQueue)
 	}
 	r.want(s)
 	last := r.doAndPublish(write("/a"))
@@ -57,7 +57,7 @@ func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 }
 
 // All queues share the limit MaxPendingBytes, and a message in two queues counts once. Messages beyond the limit are not
-// queued, and subscribers read them from the history instead.
+// queued, and subscribers read them from the event buffer instead.
 func TestTotalSizeOfQueuesIsBounded(t *testing.T) {
 	r := newRig(t)
 	name := "/" + strings.Repeat("x", 2000)
@@ -72,7 +72,7 @@ func TestTotalSizeOfQueuesIsBounded(t *testing.T) {
 	r.doAndPublish(write(name))
 	r.doAndPublish(write(name))
 	if len(one.pending) != 2 || !one.behind || !two.behind {
-		t.Errorf("%d messages are pending, behind %t; want 2, true", len(one.pending), one.behind)
+		t.Errorf("%d messages are pending and the subscriptions have behind = %t and %t, want 2, true and true", len(one.pending), one.behind, two.behind)
 	}
 	want := []string{"2: =" + name, "3: =" + name, "4: =" + name}
 	r.want(one, want...)
@@ -82,7 +82,7 @@ func TestTotalSizeOfQueuesIsBounded(t *testing.T) {
 	}
 }
 
-// Take scans at most MaxScan records of the history, and reports its progress even if none matches.
+// Take scans at most MaxScan records of the event buffer, and reports its progress even if none matches.
 func TestTakeIsBounded(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -103,17 +103,18 @@ func TestTakeIsBounded(t *testing.T) {
 		if n, upTo, _ = s.Take(make([]*Message, 9)); upTo <= before {
 			t.Fatalf("Take() made no progress: upTo = %d after %d", upTo, before)
 		} else if n == 0 && upTo > before+MaxScan {
-			t.Errorf("one Take() scanned from %d to %d, want at most MaxScan records", before, upTo)
+			t.Errorf("one Take() scanned from %d to %d, want at most %d records", before, upTo, MaxScan)
 		}
 		before = upTo
 	}
 	if calls < 6 || before != r.Zxid() {
-		t.Errorf("the event was found after %d calls at zxid %d, want at least 6 calls and the last zxid", calls, before)
+		t.Errorf("the event was found after %d calls at zxid %d, want at least 6 calls and zxid %d", calls, before, r.Zxid())
 	}
 }
 
-// Subscribers stop reading while the history is truncated. They report a loss only if they needed the dropped records.
-func TestATruncatedHistoryIsALossOnlyIfRecordsWereNeeded(t *testing.T) {
+// Subscribers stop reading while the event buffer drops its oldest records. They report a loss only if they needed those
+// records.
+func TestATruncatedEventBufferIsALossOnlyIfRecordsWereNeeded(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	r.do(create("/b"))
@@ -130,7 +131,7 @@ func TestATruncatedHistoryIsALossOnlyIfRecordsWereNeeded(t *testing.T) {
 	z := r.publish()
 	floor := r.State().History.Floor()
 	if floor < 1000 {
-		t.Fatalf("the history reaches back to %d, want a floor of at least 1000", floor)
+		t.Fatalf("the event buffer reaches back to %d, want a floor of at least 1000", floor)
 	}
 	before, after := r.subscribe(filterOnA(), floor-1), r.subscribe(filterOnA(), floor)
 
@@ -144,7 +145,7 @@ func TestATruncatedHistoryIsALossOnlyIfRecordsWereNeeded(t *testing.T) {
 	r.want(before, fmt.Sprintf("lost to %d", z))
 	r.want(after)
 
-	// This queue overflows, but the message that does not fit is still in the history.
+	// This queue overflows, but the message that does not fit is still in the event buffer.
 	full := r.subscribe(filterOnA(), z)
 	for range MaxPending {
 		r.doAndPublish(write("/a"))
@@ -170,8 +171,8 @@ func TestATruncatedHistoryIsALossOnlyIfRecordsWereNeeded(t *testing.T) {
 	r.want(s, fmt.Sprintf("%d: =/b", z+1))
 }
 
-// While Take reads the history of one state, the hub may dispatch a later state and skip the lagging subscription. The
-// subscription must remain behind until it has read that state too.
+// While Take reads the event buffer of one state, the hub may dispatch a later state and skip the lagging subscription.
+// The subscription must remain behind until it has read that state too.
 func TestASubscriptionStaysBehindIfTheHubAdvancesDuringTake(t *testing.T) {
 	for name, later := range map[string]func(*Subscription){
 		"a message":  func(s *Subscription) { s.offer(3, &Message{Zxid: 3, Events: make([]znode.Event, 1)}) },
@@ -200,7 +201,8 @@ func TestASubscriptionStaysBehindIfTheHubAdvancesDuringTake(t *testing.T) {
 	}
 }
 
-// A new state whose history does not reach the previous state causes a loss for subscriptions that are before its floor.
+// If a published state's event buffer does not reach back to the previous state, as after a snapshot is installed,
+// subscriptions positioned before the buffer report a loss and the others do not. All receive later events.
 func TestAnInstalledSnapshotIsALossForOlderSubscriptions(t *testing.T) {
 	r := newRig(t)
 	k, o := r.open(1)
@@ -236,8 +238,9 @@ func TestAnInstalledSnapshotIsALossForOlderSubscriptions(t *testing.T) {
 	r.want(ahead, lines(now+4, now+5)...)
 }
 
-// Skipping states loses no events as long as the history covers them.
-func TestSkippedStatesLoseNoEventsWithinTheHistory(t *testing.T) {
+// If only the last of several states is published, a subscription still receives the events of all of them. Publishing an
+// earlier state again has no effect.
+func TestUnpublishedStatesLoseNoEventsThatAreInTheEventBuffer(t *testing.T) {
 	r := newRig(t)
 	s := r.subscribe(filterOnA(), 0) // before there is any state
 	r.do(create("/a"))
@@ -268,7 +271,8 @@ func TestAFutureSubscriptionReturnsNothingEarlier(t *testing.T) {
 	r.want(s, lines(5, 5)...)
 }
 
-// A subscription's position follows the state, but never passes a message that has not been taken.
+// The position that Take returns (the bookmark) follows the state's zxid, but never passes a message that has not been
+// taken.
 func TestABookmarkNeverPassesAnUntakenMessage(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))

@@ -91,7 +91,7 @@ func TestLargeMessagesAreNotAllBuiltAtOnce(t *testing.T) {
 			z := r.doAndPublish(append(ops, repeated(tt.events, write(big))...)...)
 			runtime.ReadMemStats(&after)
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 2*MaxPendingBytes {
-				t.Errorf("dispatching allocated %d bytes, want at most 2*MaxPendingBytes", allocated)
+				t.Errorf("dispatching allocated %d bytes, want at most %d", allocated, 2*MaxPendingBytes)
 			}
 			if n := cap(r.hub.matching.sets); n > maxRetainedSets {
 				t.Errorf("the hub retains capacity for %d sets, want at most %d", n, maxRetainedSets)

@@ -117,7 +117,7 @@ func TestConcurrentEncodingOfSharedMessagesIsSafe(t *testing.T) {
 	}
 }
 
-// A message copies its paths, so that it does not keep a chunk of the history in memory.
+// A message copies its paths, so that it does not keep a chunk of the event buffer in memory.
 func TestMessagePinsNothing(t *testing.T) {
 	r := newRig(t)
 	live := r.subscribe(Filter{Paths: paths("/"), Recursive: true, Data: true}, 0)
@@ -141,7 +141,7 @@ func TestMessagePinsNothing(t *testing.T) {
 		for _, m := range buf[:n] {
 			for _, e := range m.Events {
 				if !e.Path.IsRoot() && history[unsafe.StringData(e.Path.String())] {
-					t.Errorf("the path %s shares memory with the history, want a copy", e.Path)
+					t.Errorf("the path %s shares memory with the event buffer, want a copy", e.Path)
 				}
 			}
 		}

@@ -22,7 +22,8 @@ func TestHubMatchesNaiveModel(t *testing.T) {
 	}
 }
 
-// The writer rarely waits, so most subscribers read from the history most of the time.
+// Random subscriptions receive the messages that the naive model expects, even if the writer rarely waits, so that they
+// mostly read from the event buffer.
 func TestHubMatchesNaiveModelWithAFastWriter(t *testing.T) { runModelTest(t, 99, 15_000, 12) }
 
 func runModelTest(t *testing.T, seed uint64, txns, subscribers int) {
@@ -61,9 +62,9 @@ func runModelTest(t *testing.T, seed uint64, txns, subscribers int) {
 		}
 	}
 	live, behind := w.live.Load(), w.behind.Load()
-	t.Logf("%d records; messages taken live %d, from the history %d", len(w.records), live, behind)
+	t.Logf("%d records; messages taken live %d, from the event buffer %d", len(w.records), live, behind)
 	if behind == 0 || live == 0 {
-		t.Error("the run did not cover both live delivery and reading from the history")
+		t.Errorf("%d messages were delivered live and %d from the event buffer, want some of each", live, behind)
 	}
 	if n, _ := w.hub.Streams(); n != 0 || w.hub.pending.Load() != 0 {
 		t.Errorf("%d subscriptions and %d bytes are left, want none", n, w.hub.pending.Load())
@@ -161,12 +162,12 @@ func (w *simulation) await(z znode.Zxid) znode.Zxid {
 	return w.at
 }
 
-// saveRecords copies the new records from the history.
+// saveRecords copies the new records from the event buffer.
 func (w *simulation) saveRecords() {
 	h := w.State().History
 	records, whole := h.After(w.seen)
 	if !whole {
-		w.Fatal("the history dropped records before the model saved them")
+		w.Fatal("the event buffer dropped records before the model saved them")
 	}
 	for r := range records {
 		w.records = append(w.records, znode.Record{Zxid: r.Zxid, Events: slices.Clone(r.Events), Told: slices.Clone(r.Told)})
@@ -252,7 +253,7 @@ func (sub *subscriber) take(s *Subscription, p *delivery, buf []*Message) znode.
 	s.mu.Unlock()
 	n, upTo, lost := s.Take(buf)
 	if lost {
-		sub.Errorf("Take() reported a loss at %d although the history is complete", upTo)
+		sub.Errorf("Take() reported a loss at %d although the event buffer is complete", upTo)
 	}
 	from.Add(int64(n))
 	p.messages = append(p.messages, buf[:n]...)

@@ -96,7 +96,7 @@ func TestAccountsMatchANaiveModel(t *testing.T) {
 		accountBefore := fmt.Sprint(before.Accounts.Lookup(c.User))
 		got, want := r.changeAs(caller, c), applyToModel(model, caller, c)
 		if got != want || (got != OK) != (r.Digest() == before.Digest()) || fmt.Sprint(before.Accounts.Lookup(c.User)) != accountBefore {
-			t.Fatalf("step %d: %+v as %s: got %s, want %s; or the digest or the earlier state is wrong", step, c, caller, got, want)
+			t.Fatalf("step %d: %+v as %s = %s, want %s; the digest went from %v to %v, want a change exactly on success; the earlier state has the account %s, want %s", step, c, caller, got, want, before.Digest(), r.Digest(), fmt.Sprint(before.Accounts.Lookup(c.User)), accountBefore)
 		}
 		if step%100 == 0 {
 			reloaded := decode(t, r.encoded())
@@ -213,7 +213,8 @@ func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
 	}
 }
 
-// Older members cannot decode the ACL scheme user, so Plain must not label such a backup with older rules.
+// A backup (State.Plain) with an ACL of the scheme "user" is labeled with at least Version8Rules, because members of older
+// releases cannot decode that scheme.
 func TestABackupWithAUserACLRequiresVersion8Rules(t *testing.T) {
 	r := accountRig(t)
 	op := create("/a")
@@ -294,14 +295,14 @@ func TestTheLastUseOfATokenOnlyAdvances(t *testing.T) {
 		t.Errorf("AccessDroppedBy() = %v for a backup that differs only in the last uses, want nil", dropped)
 	}
 	if plain := after.Plain(); plain.Rules != Version9Rules {
-		t.Errorf("Plain() has the rules %d, which cannot store a use", plain.Rules)
+		t.Errorf("Plain().Rules = %d with recorded token uses, want %d", plain.Rules, Version9Rules)
 	}
 }
 
 func TestRecordingTokenUsesRequiresVersion9(t *testing.T) {
 	r := rigWithTokens(t, Version8Rules)
 	if code := r.recordUses(TokenUse{TokenHash{1}, 3000}); code != BadArguments || r.accounts.hasUsedTokens() {
-		t.Errorf("code = %s, want %s and no change", code, BadArguments)
+		t.Errorf("recording a use under Version8Rules = %s, stored = %t, want %s and false", code, r.accounts.hasUsedTokens(), BadArguments)
 	}
 }
 

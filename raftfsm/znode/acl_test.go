@@ -122,7 +122,7 @@ func TestACLIsCheckedWhenEachOpIsApplied(t *testing.T) {
 		t.Errorf("SetACL with the wrong aversion = %s, want BadVersion", code)
 	}
 	if code := asBob(SetACLOp(path("/a"), acl.List{}, exactly(1, 1))); code != OK || r.tree.Guarded() {
-		t.Errorf("SetACL to the open list = %s, want ok and a tree without ACLs", code)
+		t.Errorf("SetACL to the open list = %s with Guarded() = %t, want ok and false", code, r.tree.Guarded())
 	}
 	if s := r.stat("/a"); s.Aversion != 2 || s.Version != 1 || s.Mzxid != 2 || s.Pzxid != 1 {
 		t.Errorf("stat after two ACL changes = %+v, want aversion 2, version 1, mzxid 2 and pzxid 1", s)
@@ -167,13 +167,14 @@ func TestParentsHaveTheACL(t *testing.T) {
 	r.do(Op{Kind: Create, Path: path("/a/b/c"), Parents: true, ACL: l})
 	for _, p := range []string{"/a", "/a/b", "/a/b/c"} {
 		if r.tree.Get(path(p)).ACL() != l {
-			t.Errorf("%s does not have the ACL of the op", p)
+			t.Errorf("%s has the ACL %s, want %s", p, modelACL(r.tree.Get(path(p)).ACL()), modelACL(l))
 		}
 	}
 	r.wantRejected(NoAuth, "/a/b", remove("/a/b/c"))
 }
 
-// A replayed read is checked against the current ACL, but a replayed write is not. A NoAuth result is not stored.
+// When a transaction is repeated with its idempotency key, a read is checked against the current ACL, but a write returns
+// its stored outcome. A NoAuth result is not stored.
 func TestReplaysAndACLs(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	bob := acl.DigestOf("bob", "b")

@@ -48,7 +48,7 @@ func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 	load := func(op Op, want Loaded) {
 		t.Helper()
 		if got := r.do(op).Ops[0].Loaded; got != want {
-			t.Errorf("the effect is %d, want %d", got, want)
+			t.Errorf("loading %s with %+v had the effect %d, want %d", op.Path, op.Preserved, got, want)
 		}
 		if decode(t, r.encoded()).Digest() != r.Digest() {
 			t.Error("a snapshot changes the state")
@@ -75,7 +75,7 @@ func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 	}
 }
 
-// LiftZxid moves the zxid just above the given one, and does nothing if it is already higher. The event history stays
+// LiftZxid moves the zxid just above the given one, and does nothing if it is already higher. The event buffer stays
 // complete across the jump.
 func TestLiftZxidNeverGoesBack(t *testing.T) {
 	r := newRigWithNewestRules(t)
@@ -97,7 +97,7 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 		last = record.Zxid
 	}
 	if last != source+2 || history.Len() != 2 {
-		t.Errorf("the history has %d records up to %d, want 2 up to %d", history.Len(), last, Zxid(source+2))
+		t.Errorf("the event buffer has %d records up to %d, want 2 up to %d", history.Len(), last, Zxid(source+2))
 	}
 }
 

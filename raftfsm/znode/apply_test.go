@@ -132,7 +132,7 @@ func TestAParentCanBeDeletedOnlyAfterItsChildren(t *testing.T) {
 	r.do(remove("/p/c"))
 	r.do(remove("/p"))
 	if r.has("/p") || r.tree.Len() != 2 {
-		t.Errorf("%d znodes are left, want 2", r.tree.Len())
+		t.Errorf("after the deletions, /p exists = %t and %d znodes are left, want false and 2", r.has("/p"), r.tree.Len())
 	}
 }
 

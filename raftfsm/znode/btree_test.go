@@ -53,7 +53,8 @@ func (m *btreeModel) check(t *testing.T, k sortKey) {
 	}
 }
 
-// The tree grows to three levels and shrinks to nothing, twice. Copies are kept, and some of them are changed too.
+// After random insertions, replacements and deletions, the B-tree's lookups and iterations match a sorted slice. The tree
+// grows and shrinks to nothing twice. Copies taken along the way are changed independently and must match too.
 func TestBTreeMatchesASortedSlice(t *testing.T) {
 	const paths = 4000
 	rng, authors := rand.New(rand.NewPCG(1, 42)), authorCache{}

@@ -92,7 +92,8 @@ func record(step, n uint64, events []byte, notified ...uint64) []byte {
 	return appendNums(appendNums(b, uint64(len(notified)/2)), notified...)
 }
 
-// The decoder accepts valid sessions, watches and history records, and rejects invalid ones even if the checksum is correct.
+// The decoder accepts valid sessions, ephemerals, watches and event buffers, and rejects invalid ones even if the checksum
+// is correct.
 func TestTheDecoderValidatesSessions(t *testing.T) {
 	ann, bob := live("ann", 2, 100, 7), live("bob", 3, 100, 7)
 	a := func() raw { return leaf("=", "a", "", 4).withExtraFields(4, 0, 0) }

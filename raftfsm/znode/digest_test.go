@@ -71,7 +71,7 @@ func TestTheDigestIsChangedByAnEndedSessionButNotByARejectedTransaction(t *testi
 	before := r.Digest()
 	r.try(create("/x"), create("/x/y"), set("/a", "z"), DeleteTreeOp(path("/c")), remove("/no"))
 	if r.Digest() != before {
-		t.Error("a rejected transaction changed the digest")
+		t.Errorf("a rejected transaction changed the digest from %s to %s", before, r.Digest())
 	}
 	tree, sessions := r.tree.sum, r.sessions.sum
 	k := key("dan")
@@ -87,7 +87,7 @@ func TestTheDigestIsChangedByAnEndedSessionButNotByARejectedTransaction(t *testi
 		t.Error("the digest does not reflect that the root had a child")
 	}
 	if recomputeDigest(r.Machine) != r.Digest() {
-		t.Error("the recomputed digest differs from the incremental one")
+		t.Errorf("the recomputed digest is %s, want the incremental digest %s", recomputeDigest(r.Machine), r.Digest())
 	}
 }
 

@@ -18,7 +18,8 @@ func (r *rig) document(p string) (tag DocumentTag, contents string) {
 	return tag, contents
 }
 
-// During random writes, the same tag also never identifies two different contents.
+// After each random write, a CheckDocument op passes with the subtree's current DocumentTag (its ETag) and fails with
+// every other tag seen so far. The same tag never identifies two different contents.
 func TestCheckDocumentPassesOnlyForTheCurrentTagOfTheSubtree(t *testing.T) {
 	r, rng := newRigWithNewestRules(t), rand.New(rand.NewPCG(1, 2))
 	r.open("ann")

@@ -44,13 +44,13 @@ func goldenHistory(t testing.TB) *rig {
 	return r
 }
 
-// empty returns the sections that follow the znodes in format 2, without sessions and with an empty history at zxid.
+// empty returns the sections that follow the znodes in format 2, without sessions and with an empty event buffer at zxid.
 func empty(zxid uint64) []byte {
 	b := []byte{sectionSessions, 0, 0, 0, sectionHistory}
 	return appendNums(b, zxid, 0, zxid, zxid, 0, 0)
 }
 
-// inVersionTwo converts an encoded state from format 1 to format 2, with an empty history.
+// inVersionTwo converts an encoded state from format 1 to format 2, with an empty event buffer.
 func inVersionTwo(b []byte, zxid uint64) []byte {
 	body := append(bytes.Clone(b[:len(b)-5]), empty(zxid)...)
 	body[len(stateMagic)] = 2
@@ -64,7 +64,8 @@ func inVersionThree(b []byte) []byte {
 	return sealed(body)
 }
 
-// Format 1 is no longer written, but must stay readable. It has no sessions and no history.
+// Snapshot format 1 is no longer written, but its golden file still decodes to the expected znodes, with no sessions and
+// an empty event buffer.
 func TestStateFormatOneIsRead(t *testing.T) {
 	old := golden(t, "testdata/state-v1.hex")
 	s := decode(t, old)
@@ -132,7 +133,7 @@ func TestStateFormatTwoIsRead(t *testing.T) {
 	r.wantNotified(bob.Owner, "NodeDataChanged /a")
 	r.wantCounts()
 	if got := after(t, &s.History, 0); !slices.Equal(got, []Zxid{1, 5, 10, 11, 12, 13}) {
-		t.Errorf("the history has the zxids %v, want [1 5 10 11 12 13]", got)
+		t.Errorf("the event buffer has the zxids %v, want [1 5 10 11 12 13]", got)
 	}
 }
 
@@ -148,8 +149,8 @@ func znodesOf(b []byte) []byte {
 	return b[:bytes.LastIndex(b, []byte{sectionSessions, 0, 0, 0, sectionHistory})]
 }
 
-// The encoding of a tree does not depend on the order in which it was built, but the history records that order. A
-// reloaded machine and its original encode identically after the same writes.
+// The encoding of a tree does not depend on the order of the creates in a transaction, but the event buffer records that
+// order. A reloaded machine and its original encode identically after the same writes.
 func TestEqualStatesAreEqualBytes(t *testing.T) {
 	forward, backward := newRig(t), newRig(t)
 	forward.do(create("/a"), create("/b"), create("/c"))
@@ -158,7 +159,7 @@ func TestEqualStatesAreEqualBytes(t *testing.T) {
 		t.Error("the order of creates within a transaction shows in the bytes of the tree")
 	}
 	if bytes.Equal(forward.encoded(), backward.encoded()) {
-		t.Error("the order of creates within a transaction is not in the history")
+		t.Error("the order of creates within a transaction is not in the event buffer")
 	}
 	r := goldenHistory(t)
 	again := &rig{t, FromState(decode(t, r.encoded()))}

@@ -70,15 +70,16 @@ func TestEphemeralOwnershipAfterChangesByOtherCallers(t *testing.T) {
 	r.wantCounts()
 	r.do(CloseSessionOp(key("ann")))
 	if r.has("/a") || !r.has("/b") || !r.has("/c") {
-		t.Error("closing ann's session did not delete exactly /a")
+		t.Errorf("after closing ann's session, the root's children are %q, want b and c", names(r.tree.Children(Root, "")))
 	}
 	r.do(CloseSessionOp(key("bob")))
 	if r.has("/b") || !r.has("/c") || r.sessions.NumEphemerals() != 0 {
-		t.Error("closing bob's session did not delete exactly /b")
+		t.Errorf("after closing bob's session, the root's children are %q with %d ephemerals, want only c and 0", names(r.tree.Children(Root, "")), r.sessions.NumEphemerals())
 	}
 }
 
-// Errors have ZooKeeper's precedence: missing parent, existing znode, ephemeral parent, quota.
+// Creating a child of an ephemeral fails with NoChildrenForEphemerals, also in the transaction that creates the ephemeral.
+// As in ZooKeeper, a missing parent gives NoNode and an existing znode NodeExists.
 func TestNoChildrenForEphemerals(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
@@ -137,7 +138,7 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 		t.Errorf("one delete and two creates = %s at op %d, want QuotaExceeded at op 2", res.Code, res.Failed)
 	}
 	if c.ephemerals != LegacySessionEphemerals || !r.has("/a") || r.has("/d") {
-		t.Errorf("the rollback did not restore the znodes and the count, which is %d", c.ephemerals)
+		t.Errorf("after the rollback, the count is %d, /a exists = %t and /d exists = %t, want %d, true and false", c.ephemerals, r.has("/a"), r.has("/d"), LegacySessionEphemerals)
 	}
 	r.doInSession("ann", create("/stays"))
 	r.doInSession("bob", createEphemeral("/bob"))

@@ -17,7 +17,7 @@ func after(t testing.TB, h *History, z Zxid) (zxids []Zxid) {
 	t.Helper()
 	records, whole := h.After(z)
 	if !whole {
-		t.Fatalf("After(%d) is incomplete; the history's floor is %d", z, h.Floor())
+		t.Fatalf("After(%d) is incomplete; the event buffer's floor is %d", z, h.Floor())
 	}
 	for r := range records {
 		zxids = append(zxids, r.Zxid)
@@ -25,7 +25,8 @@ func after(t testing.TB, h *History, z Zxid) (zxids []Zxid) {
 	return zxids
 }
 
-// After works from every zxid: within chunks, at their boundaries, and at transactions without events.
+// History.After returns exactly the event buffer's later records for every zxid: within chunks, at their boundaries, and
+// at transactions without events. The same holds after a snapshot.
 func TestHistoryAfterEveryZxid(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
@@ -57,7 +58,8 @@ func TestHistoryAfterEveryZxid(t *testing.T) {
 	}
 }
 
-// BytesAfter is 0 at the end of the history. Elsewhere it includes a large record, even one just before the given zxid.
+// BytesAfter is 0 at the end of the event buffer. Elsewhere it includes a large record, even one just before the given
+// zxid.
 func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 	r := newRig(t)
 	before := r.do(set("/", "x")).Zxid
@@ -76,7 +78,7 @@ func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 	}
 }
 
-func TestHistoryIterationCanStopEarlyAndRestart(t *testing.T) {
+func TestEventBufferIterationCanStopEarlyAndRestart(t *testing.T) {
 	r := newRig(t)
 	for range 10 {
 		r.do(set("/", "x"))
@@ -96,14 +98,15 @@ func TestHistoryIterationCanStopEarlyAndRestart(t *testing.T) {
 	}
 }
 
-func TestANewHistoryIsEmpty(t *testing.T) {
+func TestANewEventBufferIsEmpty(t *testing.T) {
 	h := newRig(t).State().History
 	if got := after(t, &h, 0); got != nil || h.Len() != 0 || h.Bytes() != 0 || h.Floor() != 0 {
-		t.Errorf("a new history has the zxids %v, %d records, %d bytes and floor %d, want it empty", got, h.Len(), h.Bytes(), h.Floor())
+		t.Errorf("a new event buffer has the zxids %v, %d records, %d bytes and floor %d, want it empty", got, h.Len(), h.Bytes(), h.Floor())
 	}
 }
 
-// The iterator reuses its Record, but the paths stay valid after the iteration and after later writes.
+// The event buffer's iterator reuses its Record, but the paths of the events stay valid after the iteration and after
+// later writes.
 func TestPathsOfRecordsStayValid(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
@@ -165,24 +168,24 @@ func checkHistory(t testing.TB, h *History) {
 	}
 }
 
-func TestHistoryEvictsAChunkAtTheRecordLimit(t *testing.T) {
+func TestTheEventBufferEvictsAChunkAtTheRecordLimit(t *testing.T) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
 		h.add(small(2*z+2), &defaultRetention)
 	}
 	checkHistory(t, &h)
 	if h.Floor() != 0 || h.Len() != MaxHistoryRecords {
-		t.Errorf("at the limit, the history has %d records and floor %d, want no eviction", h.Len(), h.Floor())
+		t.Errorf("at the limit, the event buffer has %d records and floor %d, want no eviction", h.Len(), h.Floor())
 	}
 	old := h
 	h.add(small(2*MaxHistoryRecords+2), &defaultRetention)
 	checkHistory(t, &h)
 	if want := Zxid(2 * chunkRecords); h.Floor() != want || h.Len() != MaxHistoryRecords+1-chunkRecords {
-		t.Errorf("beyond the limit, the history has %d records and floor %d, want one chunk evicted and floor %d", h.Len(), h.Floor(), want)
+		t.Errorf("beyond the limit, the event buffer has %d records and floor %d, want one chunk evicted and floor %d", h.Len(), h.Floor(), want)
 	}
 	checkHistory(t, &old)
 	if old.Len() != MaxHistoryRecords || old.Floor() != 0 {
-		t.Error("the eviction changed an earlier copy of the history")
+		t.Error("the eviction changed an earlier copy of the event buffer")
 	}
 	for z := range Zxid(3 * chunkRecords) {
 		h.add(small(3*MaxHistoryRecords+z), &defaultRetention)
@@ -190,7 +193,7 @@ func TestHistoryEvictsAChunkAtTheRecordLimit(t *testing.T) {
 	checkHistory(t, &h)
 }
 
-func TestHistoryEvictsAChunkAtTheByteLimit(t *testing.T) {
+func TestTheEventBufferEvictsAChunkAtTheByteLimit(t *testing.T) {
 	tier.Slow(t)
 	var h History
 	z := Zxid(0)
@@ -200,11 +203,13 @@ func TestHistoryEvictsAChunkAtTheByteLimit(t *testing.T) {
 		checkHistory(t, &h)
 	}
 	if h.Bytes() < MaxHistoryBytes-2*chunkBytes || h.Floor() != 3 {
-		t.Errorf("the history has floor %d and %d bytes, want floor 3 and only one chunk evicted", h.Floor(), h.Bytes())
+		t.Errorf("the event buffer has floor %d and %d bytes, want floor 3 and only one chunk evicted", h.Floor(), h.Bytes())
 	}
 }
 
-func TestLargeRecordsEvictOlderHistory(t *testing.T) {
+// With the default limits, a large record evicts earlier ones only if the total exceeds MaxHistoryBytes. A record that
+// alone exceeds that limit empties the buffer, which then accepts new records.
+func TestLargeRecordsEvictEarlierOnesFromTheEventBuffer(t *testing.T) {
 	var h History
 	for z := range Zxid(5000) {
 		h.add(small(z+1), &defaultRetention)
@@ -219,7 +224,7 @@ func TestLargeRecordsEvictOlderHistory(t *testing.T) {
 	if h.Floor() != 6000 || h.Len() != 1 {
 		t.Errorf("a second large record leaves %d records and floor %d, want 1 and 6000", h.Len(), h.Floor())
 	}
-	t.Log("a record larger than MaxHistoryBytes empties the history")
+	t.Log("a record larger than MaxHistoryBytes empties the event buffer")
 	before := h
 	h.add(wide(6002, MaxHistoryBytes+2*LegacyPathBytes), &defaultRetention)
 	checkHistory(t, &h)
@@ -235,7 +240,7 @@ func TestLargeRecordsEvictOlderHistory(t *testing.T) {
 }
 
 // A transaction with more than maxTold notifications is not recorded, to bound memory. It still consumes one-shot watches.
-func TestTooManyNotificationsResetTheHistory(t *testing.T) {
+func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	var names []string
@@ -263,7 +268,7 @@ func TestTooManyNotificationsResetTheHistory(t *testing.T) {
 	h := r.State().History
 	checkHistory(t, &h)
 	if h.Len() != 0 || h.Floor() != r.Zxid() {
-		t.Errorf("there are %d records, floor %d, want an empty history at the current zxid", h.Len(), h.Floor())
+		t.Errorf("there are %d records, floor %d, want an empty event buffer at the current zxid", h.Len(), h.Floor())
 	}
 	r.wantWatches(first, "persistent_recursive /", "persistent /a", "persistent /a/b")
 	if cap(r.record.Told) > maxRetainedTold {
@@ -287,7 +292,8 @@ func TestOnlyOneShotWatchesFireBeyondTheNotificationLimit(t *testing.T) {
 	}
 }
 
-// Readers iterate over published states while the writer appends to the same buffers. Run this with -race.
+// The event buffer of a published state has every record up to the state's zxid and no later one, even while the writer
+// appends to the same memory. Run this with -race.
 func TestReadersSeeNoLaterRecords(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -314,8 +320,8 @@ func TestReadersSeeNoLaterRecords(t *testing.T) {
 	readers.Wait()
 }
 
-// Machines that start from the same state change neither each other's history nor that of the state.
-func TestMachinesFromOneStateHaveIndependentHistories(t *testing.T) {
+// Machines that start from the same state change neither each other's event buffer nor that of the state.
+func TestMachinesFromOneStateHaveIndependentEventBuffers(t *testing.T) {
 	// A slice of three has capacity for a fourth element, so include three seek points and three chunks.
 	for _, begin := range []int{1, 3*seekInterval + 5, chunkRecords - 1, chunkRecords, chunkRecords + 1, 3*chunkRecords + 5} {
 		r := newRig(t)
@@ -349,8 +355,9 @@ func TestMachinesFromOneStateHaveIndependentHistories(t *testing.T) {
 	}
 }
 
-// The notifications also survive a snapshot.
-func TestTheHistoryReturnsTheEventsAndNotificationsOfATransaction(t *testing.T) {
+// A transaction's record lists all its events, and those that a session's watch matched (its notifications). The
+// notifications survive a snapshot.
+func TestTheEventBufferReturnsTheEventsAndNotificationsOfATransaction(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.doInSession("ann", watch("/", PersistentRecursive))

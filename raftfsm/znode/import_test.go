@@ -68,7 +68,7 @@ func TestImportKeepsStatsAndSessions(t *testing.T) {
 	r.do(KillSessionOp(holder))
 	r.wantReloadable()
 	if r.has("/lock/n5") || !r.has("/lock/n6") {
-		t.Error("ending the holder's session did not delete exactly its znode")
+		t.Errorf("after the holder's session ended, /lock has the children %q, want only n6", names(r.tree.Children(path("/lock"), "")))
 	}
 	r.wantNext("/lock/n", "/lock/n0000000007")
 }
@@ -107,7 +107,7 @@ func TestABackupWithImportedSessionsCanBeRestoredButNotImported(t *testing.T) {
 	r.Restore(plain)
 	r.wantReloadable()
 	if _, _, imported := r.sessions.ImportGap(); plain.Format() >= formatDigest || imported || r.has("/lock/n5") || !r.has("/lock") {
-		t.Errorf("a restore in format %d kept imported sessions or lost the tree", plain.Format())
+		t.Errorf("after a restore from format %d, imported sessions = %t, /lock/n5 exists = %t and /lock exists = %t; want a format below %d, false, false and true", plain.Format(), imported, r.has("/lock/n5"), r.has("/lock"), formatDigest)
 	}
 }
 

@@ -36,7 +36,8 @@ func createWithACL(p string, l acl.List) Op {
 	return op
 }
 
-// The limits are those of cluster version 8, whose members stop at an entry that exceeds one.
+// ExceedsLegacyLimits is false at each size limit of cluster version 8 and true just beyond it, and the current default
+// limits accept the former. Members of that version stop at an entry that exceeds a limit.
 func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 	mib := createWith("/a", strings.Repeat("x", 1<<20))
 	subjects := func(n int) (entries []acl.Entry) {
@@ -72,7 +73,8 @@ func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 	}
 }
 
-// A restore sends the backup in the oldest format that can hold it.
+// A backup (State.Plain) is labeled with Version9Rules if a value, path or ACL in the state exceeds the limits of cluster
+// version 8. A small one needs only Version2Rules, because a restore uses the oldest format that fits.
 func TestABackupBeyondTheLegacyLimitsRequiresVersion9(t *testing.T) {
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for name, txn := range map[string]*Txn{
@@ -128,7 +130,7 @@ func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 		r.do(create("/after"))
 		restarted := &rig{t, FromState(decode(t, r.encoded()))}
 		if _, whole := restarted.history.After(before); whole != kept {
-			t.Errorf("rules %d: the history reaches back beyond the end of the session: %v, want %v", rules, whole, kept)
+			t.Errorf("rules %d: the event buffer reaches back beyond the end of the session: %v, want %v", rules, whole, kept)
 		}
 		// A member that restarted evicts the record at the same position as one that did not.
 		flood := slices.Repeat([]Op{put(long(4000), "")}, 1000)
@@ -136,16 +138,16 @@ func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 			r.do(flood...)
 			restarted.do(flood...)
 			if r.history.floor != restarted.history.floor || r.history.large != restarted.history.large {
-				t.Fatalf("rules %d: the floor is %d, but %d after a restart", rules, r.history.floor, restarted.history.floor)
+				t.Fatalf("rules %d: the event buffer has floor = %d and large = %v, but %d and %v after a restart", rules, r.history.floor, r.history.large, restarted.history.floor, restarted.history.large)
 			}
 		}
 		if r.history.Bytes() > MaxHistoryBytes {
-			t.Errorf("rules %d: the history still has %d bytes, want at most MaxHistoryBytes", rules, r.history.Bytes())
+			t.Errorf("rules %d: the event buffer still has %d bytes, want at most MaxHistoryBytes", rules, r.history.Bytes())
 		}
 	}
 }
 
-func TestTheHistoryEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
+func TestTheEventBufferEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
 	limits := defaultRetention
 	limits.largeEventBytes = 20 << 20
 	var h History
@@ -153,7 +155,7 @@ func TestTheHistoryEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
 		h.add(wide(z+1, 9<<20), &limits)
 	}
 	if h.Floor() != 2 || h.Len() != 2 {
-		t.Errorf("the history has %d records after zxid %d, want the last 2", h.Len(), h.Floor())
+		t.Errorf("the event buffer has %d records after zxid %d, want the last 2", h.Len(), h.Floor())
 	}
 }
 
@@ -202,7 +204,7 @@ func TestCachedChecksAndHashesChangeNoResult(t *testing.T) {
 	parent.Data = strings.Repeat("x", 5000)
 	r.do(parent, create("/dir/a"), create("/dir/b"), createWith("/other", parent.Data), set("/other", strings.Repeat("y", 5000)))
 	if res := r.try(create("/dir/c"), remove("/dir/a")); res.Code != NoAuth || res.Failed != 1 {
-		t.Errorf("a delete after a permitted create got %v at op %d, want %v", res.Code, res.Failed, NoAuth)
+		t.Errorf("a delete after a permitted create got %v at op %d, want %v at op 1", res.Code, res.Failed, NoAuth)
 	}
 	listed, _ := acl.NewWho(acl.ID{Scheme: acl.IP, Name: "10.0.1.1"})
 	if res := r.Apply(&Txn{Who: listed, Ops: []Op{remove("/dir/a")}}); res.Code != OK {

@@ -47,7 +47,7 @@ func TestLoad(t *testing.T) {
 		op := r.do(tt.op).Ops[0]
 		n := r.tree.Get(tt.op.Path)
 		if op.Loaded != tt.want || op.Znode != n || op.Created != (tt.want == LoadedNew) {
-			t.Errorf("load of %s %s %q, replace %t: effect %d, want %d", tt.op.Path, tt.op.Mode, tt.op.Data, tt.op.Replace, op.Loaded, tt.want)
+			t.Errorf("load of %s %s %q, replace %t: effect %d, Created = %t, znode %p; want %d, %t and %p", tt.op.Path, tt.op.Mode, tt.op.Data, tt.op.Replace, op.Loaded, op.Created, op.Znode, tt.want, tt.want == LoadedNew, n)
 		}
 		switch tt.want {
 		case LoadedNew, LoadedOver:
@@ -63,6 +63,8 @@ func TestLoad(t *testing.T) {
 	r.wantCounts()
 }
 
+// A Load op that keeps an existing znode or lacks a parent reports that in its result, and the transaction's other ops are
+// still applied.
 func TestSkippedLoadsDoNotFailTheTransaction(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/a", "old"))
@@ -180,7 +182,7 @@ func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	}
 	before := r.State().Outcomes.Bytes()
 	if res := r.once("more", create("/x"), kept, GetOp(path("/small"))); res.Code != TooLarge || res.Failed != 2 || r.has("/x") {
-		t.Errorf("a read beyond MaxKeptReadBytes = %s, want TooLarge at op 2 and a rollback", res.Code)
+		t.Errorf("a read beyond MaxKeptReadBytes = %s at op %d, /x exists = %t, want TooLarge at op 2 and false", res.Code, res.Failed, r.has("/x"))
 	}
 	if res := r.once("more", create("/x"), kept, GetOp(path("/small"))); !res.Replayed || res.Code != TooLarge {
 		t.Errorf("the repeated transaction = %+v, want a replay of TooLarge", res)
@@ -206,7 +208,7 @@ func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	}
 	again := r.once("as many names as can be", list)
 	if got := slices.Collect(again.Ops[0].Names()); !again.Replayed || len(got) != count || !slices.Equal(got, slices.Collect(first.Ops[0].Names())) {
-		t.Errorf("the repeated listing has %d names, want a replay of the same %d", len(got), count)
+		t.Errorf("the repeated listing has %d names and Replayed = %t, want a replay of the same %d", len(got), again.Replayed, count)
 	}
 	r.do(createSequential("/dir/"))
 	if res := r.once("a name more", list); res.Code != TooLarge {

@@ -100,7 +100,7 @@ func TestReadsSeeTheOpsBefore(t *testing.T) {
 	}
 	zxid = r.Zxid()
 	if res := r.do(GetOp(path("/a"))); r.Zxid() != zxid || res.Zxid != zxid {
-		t.Error("a read advanced the zxid")
+		t.Errorf("after a read, the machine's zxid is %d and the result's %d, want both to remain %d", r.Zxid(), res.Zxid, zxid)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestParentsAreCreatedInTheSameTransaction(t *testing.T) {
 		"NodeChildrenChanged /a/b/c")
 	for p, mode := range map[string]Mode{"/a/b": Persistent, "/a/b/c": Persistent, "/a/b/c/d": Container} {
 		if n := r.tree.Get(path(p)); n.Mode() != mode || n.Czxid() != 2 || n.Stat().Ctime != 7 {
-			t.Errorf("%s is %s with czxid %d, want %s with czxid 2 and ctime 7", p, n.Mode(), n.Czxid(), mode)
+			t.Errorf("%s is %s with czxid %d and ctime %d, want %s with czxid 2 and ctime 7", p, n.Mode(), n.Czxid(), n.Stat().Ctime, mode)
 		}
 	}
 	r.wantStat("/a/b", Stat{Czxid: 2, Mzxid: 2, Pzxid: 2, Ctime: 7, Mtime: 7, Cversion: 1, NumChildren: 1})

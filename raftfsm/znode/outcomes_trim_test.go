@@ -26,9 +26,9 @@ func stateWithNearlyFullHistory(bytes bool) *State {
 	return s
 }
 
-// While the history evicts its oldest records, a machine agrees with the naive model and with a second machine that is
-// sometimes reloaded from a snapshot.
-func TestHistoryEvictionIsDeterministic(t *testing.T) {
+// While the event buffer evicts its oldest records, a machine agrees with the naive model and with a second machine that
+// is sometimes reloaded from a snapshot.
+func TestEventBufferEvictionIsDeterministic(t *testing.T) {
 	tier.Slow(t)
 	states := map[bool]*State{true: stateWithNearlyFullHistory(true), false: stateWithNearlyFullHistory(false)}
 	coverage := tally{}
@@ -62,7 +62,7 @@ func TestHistoryEvictionIsDeterministic(t *testing.T) {
 			t.Fatal("the reloaded machine diverged from the original")
 		}
 		if h.Len() > MaxHistoryRecords || h.Bytes() > MaxHistoryBytes {
-			t.Fatalf("the history has %d records and %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
+			t.Fatalf("the event buffer has %d records and %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
 		}
 		if m.State().History.Floor() > begin.History.Floor() {
 			coverage["evicted"]++

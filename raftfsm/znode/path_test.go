@@ -57,7 +57,7 @@ func TestParsePath(t *testing.T) {
 				t.Errorf("the error %v does not say which path and why", err)
 			}
 			if p, err := ParsePath(tt.accepted); err != nil || p.String() != tt.accepted {
-				t.Errorf("%.40q was refused: %v", tt.accepted, err)
+				t.Errorf("ParsePath(%.40q) = %.40q, %v, want the same path", tt.accepted, p, err)
 			}
 		})
 	}
@@ -66,7 +66,7 @@ func TestParsePath(t *testing.T) {
 func TestTheErrorForAVeryLongPathIsShort(t *testing.T) {
 	_, err := ParsePath(long(100_000))
 	if err == nil || len(err.Error()) > 400 {
-		t.Errorf("an error about a long path is itself long: %.500v", err)
+		t.Errorf("ParsePath() of 100,000 bytes = %.500v, want an error of at most 400 bytes", err)
 	}
 }
 

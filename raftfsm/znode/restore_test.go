@@ -41,9 +41,9 @@ func newRigWithSessions(t testing.TB) *rig {
 	return r
 }
 
-// A restore into an unrelated, younger machine replaces its tree with the backup's persistent znodes. Their stats are
-// kept, except that a parent reflects the deletion of its ephemerals. Sessions, watches, outcomes and history are not
-// restored.
+// A restore into an unrelated machine with a lower zxid replaces its tree with the backup's persistent znodes. Their stats
+// are kept, except that a parent reflects the deletion of its ephemerals. Sessions, watches, outcomes and the event buffer
+// are not restored.
 func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 	old := newRigWithSessions(t)
 	backup := decode(t, old.encoded())

@@ -37,6 +37,7 @@ func TestALabelIsPartOfTheState(t *testing.T) {
 	}
 }
 
+// Under Version6Rules, a session's label (its name and address) changes neither the digest nor the snapshot.
 func TestOlderRulesIgnoreLabels(t *testing.T) {
 	with, without := newRig(t), newRig(t)
 	with.SetRules(Version6Rules)

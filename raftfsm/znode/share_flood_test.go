@@ -22,6 +22,7 @@ func countReachable(pointers []weak.Pointer[byte]) (n int) {
 	return n
 }
 
+// The garbage collector frees large records once the event buffer has evicted them.
 func TestEvictedLargeRecordsAreFreed(t *testing.T) {
 	var h History
 	limits := retention{eventBytes: 100 * chunkBytes, eventRecords: MaxHistoryRecords}
@@ -63,7 +64,8 @@ func TestEvictedLargeOutcomesAreFreed(t *testing.T) {
 	runtime.KeepAlive(&q)
 }
 
-// A session is notified once of each event, but finding its watches takes time for each of them.
+// Each matching recursive watch counts towards maxTold, a transaction's limit on notifications, although a session is
+// notified only once of each event. Beyond the limit, notifications stop and the event buffer is emptied.
 func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing.T) {
 	tier.Slow(t)
 	const depth, sessions = 100, 20

@@ -165,7 +165,7 @@ func TestOneClientCannotFillTheStateWithSessionsOrWatches(t *testing.T) {
 	}
 }
 
-// One-shot watches that have fired are retained after their events leave the history. They stay within their client's
+// One-shot watches that have fired are retained after their events leave the event buffer. They stay within their client's
 // share of the size limit.
 func TestFiredWatchesCountTowardsTheShareOfTheirClient(t *testing.T) {
 	const sizeLimit = 1 << 20

@@ -105,7 +105,7 @@ func TestSessionsAndLocksWorkInAStateThatWasAlreadyTooLarge(t *testing.T) {
 	r.do(create("/more"))
 }
 
-// A one-shot watch that has fired is stored again when its event leaves the history. Some of these spent watches are
+// A one-shot watch that has fired is stored again when its event leaves the event buffer. Some of these spent watches are
 // dropped to keep the state within its size limit plus the reserve.
 func TestSpentWatchesRespectTheSizeLimit(t *testing.T) {
 	r := limitedRig(t, 100_000)
@@ -198,7 +198,7 @@ func TestTheSizeIsCloseToTheHeapThatAStateUses(t *testing.T) {
 		used, size := heap()-before, r.liveBytes()
 		t.Logf("%s: %d bytes of heap and %d of size each", name, used/n, size/n)
 		if used > size*5/4 || used < size/3 {
-			t.Errorf("%s use %d bytes of heap, but count as %d", name, used, size)
+			t.Errorf("%s use %d bytes of heap, want 1/3 to 5/4 of their accounted size %d", name, used, size)
 		}
 	}
 }

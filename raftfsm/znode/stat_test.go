@@ -88,7 +88,7 @@ func TestNeitherAnEarlierTimestampNorARejectedTransactionMovesTheStatesTime(t *t
 	r.at(100).do(create("/a"))
 	r.at(40).do(create("/b"))
 	if s := r.stat("/b"); s.Ctime != 100 || r.State().Time != 100 {
-		t.Errorf("the time of the tree went back to %d", s.Ctime)
+		t.Errorf("after writes at the times 100 and 40, the second has ctime %d and the state the time %d, want 100 for both", s.Ctime, r.State().Time)
 	}
 	r.at(200).try(remove("/not/there"))
 	if now := r.State().Time; now != 100 {

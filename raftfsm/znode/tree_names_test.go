@@ -58,8 +58,8 @@ func reloaded(tree *Tree) *Tree {
 	return loaded
 }
 
-// Trees that share branches are listed between changes: without a copy in between, as within a transaction, and after a
-// return to an earlier copy, as after a rejection. A replaced name keeps the number of children the same.
+// Tree.Names, which caches encoded child names, lists the same names as Children while trees that share branches are
+// randomly changed, copied, packed and reloaded.
 func TestCachedNamesMatchAPlainWalk(t *testing.T) {
 	tier.Slow(t)
 	rng := rand.New(rand.NewPCG(59, 1))
