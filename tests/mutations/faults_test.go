@@ -465,7 +465,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "return f.capacity",
 		new:  "return guard.MaxAppendBytes",
-		test: "TestAMemberCatchesUpAsFastAsItsLinkAllows",
+		test: "TestAMemberCatchesUpInTimeOverADistantOrSlowLink",
 	}, {
 		name: "an append is filled with uncommitted entries",
 		pkg:  "raftfsm/guard",
@@ -1219,7 +1219,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/watch",
 		old:  "records, whole := now.History.After(from)",
 		new:  "from = max(from, now.Zxid)\nrecords, whole := now.History.After(from)",
-		test: "TestATruncatedHistoryIsALossOnlyIfRecordsWereNeeded",
+		test: "TestATruncatedEventBufferIsALossOnlyIfRecordsWereNeeded",
 	}},
 	"Programs": {{
 		name:    "background work is stopped at once",
@@ -1501,7 +1501,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/reaper",
 		old:  "slices.DeleteFunc(candidates, skip)",
 		new:  "candidates",
-		test: "TestASparedZnodeNeitherOvertakesNorCountsAsBacklog",
+		test: "TestAZnodeWithExtraTimeAfterAClockJumpIsNeitherDeletedNorCountedAsBacklog",
 	}, {
 		name: "a backlog is not reported",
 		pkg:  "raftfsm/reaper",
@@ -1514,7 +1514,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/reaper",
 		old:  "before(p), spare(n):",
 		new:  "before(p):",
-		test: "TestALeapSparesShortTTLsForOneTTL",
+		test: "TestAClockJumpGivesZnodesWithShortTTLsOneMoreTTL",
 	}, {
 		name: "the leader trusts its own clock",
 		pkg:  "raftfsm",
@@ -1526,7 +1526,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/reaper",
 		old:  "time.Since(leap.at).Milliseconds() < n.TTL()",
 		new:  "time.Since(l.recent[len(l.recent)-1].at).Milliseconds() < n.TTL()",
-		test: "TestFurtherLeapsSpareOnlyARenewedZnode",
+		test: "TestRepeatedClockJumpsKeepOnlyARenewedZnodeAlive",
 	}},
 	"Permissions": {{
 		name: "a shared page skips the check of permissions",
@@ -1559,7 +1559,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "v.needlesslyDenies(&ops[i], target)",
 		new:     "false",
-		test:    "TestImportNeedsNoPermissionOnAncestors",
+		test:    "TestImportNeedsNoPermissionOnExistingAncestors",
 		testPkg: "httpapi",
 	}, {
 		name:    "the denial of an import reveals a missing ancestor",
@@ -1573,7 +1573,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "&znode.Denial{Missing: acl.Create, ByPolicy: true,",
 		new:     "&znode.Denial{Missing: acl.Create | acl.Read, ByPolicy: true,",
-		test:    "TestImportNeedsNoPermissionOnAncestors",
+		test:    "TestImportNeedsNoPermissionOnExistingAncestors",
 		testPkg: "httpapi",
 	}, {
 		name:    "a registration without the read permission floods the log with creates",
@@ -2072,7 +2072,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "entry.Term == l.Term && len(entry.Commands) > 0 {",
 		new:  "false {",
-		test: "TestAnOldClusterIsNotTakenForANewOne",
+		test: "TestAnExistingClusterKeepsItsVersionWhileAMemberIsDown",
 	}, {
 		name:    "a late member accepts a version that it does not support",
 		pkg:     "raftfsm/command",
@@ -2085,7 +2085,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "min(rules, command.RulesOf(r.LogVersion))",
 		new:  "max(rules, command.RulesOf(r.LogVersion))",
-		test: "TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember",
+		test: "TestANewClusterStartsAtThePreviousVersionIfOneMemberSupportsNoNewerOne",
 	}, {
 		name: "empty members bootstrap once the survivor stops",
 		pkg:  "raftfsm",
