@@ -31,12 +31,14 @@ func protectedZnodes(t *testing.T, s *clienttest.Server, path string) (count int
 	t.Helper()
 	for n := range s.State().Tree.Subtree(znode.MustPath(path)) {
 		if count++; n.ACL().IsOpen() {
-			t.Errorf("%s is open", n.Path())
+			t.Errorf("%s has the open ACL, want a restricted one", n.Path())
 		}
 	}
 	return count
 }
 
+// --acl applies to the znodes and parents that create, set, queue put and barrier raise create. The flag can be
+// repeated, and an empty or invalid ACL is a usage error.
 func TestACLFlagProtectsNewZnodes(t *testing.T) {
 	s := serve(t)
 	for _, line := range []string{"create /t/a/b x --parents", "set /t/c/d x --parents", "queue put /t/q x", "barrier raise /t/b"} {
@@ -51,6 +53,7 @@ func TestACLFlagProtectsNewZnodes(t *testing.T) {
 	expectOutput(t, cli.ExitUsage, "--acl", "create /bad --acl nonsense")
 }
 
+// The subcommands that run a program, such as lock and elect, leave none of their znodes open if --acl is given.
 func TestACLFlagProtectsTheZnodesOfRunningCommands(t *testing.T) {
 	s := serve(t)
 	expectOutput(t, 0, "", "queue put /queue x --acl "+loopbackOnly)
@@ -70,13 +73,15 @@ func TestACLFlagProtectsTheZnodesOfRunningCommands(t *testing.T) {
 	}
 }
 
+// set --acl replaces both the data and the ACL of an existing znode, or neither if --version does not match.
 func TestSetWithACLProtectsAnExistingZnode(t *testing.T) {
 	s := serve(t)
 	expectOutput(t, 0, "", "set /app/x secret --acl "+loopbackOnly+",x509:CN=a,O=b:r")
 	expectOutput(t, 0, "x509:CN=a,O=b:r\n", "acl get /app/x")
 	expectOutput(t, cli.ExitPrecondition, "", "set /app secret --version 7 --acl "+loopbackOnly)
 	if dataAt(s, "/app/x") != "secret" || dataAt(s, "/app") != "one" || !s.State().Tree.Get(znode.MustPath("/app")).ACL().IsOpen() {
-		t.Error("want the new data in /app/x, and the old data and open ACL in /app, whose version did not match")
+		t.Errorf("/app/x = %q, and /app = %q with the ACL %v, want secret, and one with the open ACL",
+			dataAt(s, "/app/x"), dataAt(s, "/app"), s.State().Tree.Get(znode.MustPath("/app")).ACL())
 	}
 }
 

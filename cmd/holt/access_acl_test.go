@@ -10,7 +10,8 @@ import (
 )
 
 // acl set accepts the format that acl get prints, and auth stands for the user given with --user. The subcommands get,
-// export, import and diff respect the resulting ACLs.
+// export, import and diff respect the resulting ACLs. The login can also come from the environment. A malformed ACL or
+// an incomplete login is a usage error.
 func TestACLsOnTheCommandLine(t *testing.T) {
 	serve(t)
 	file := filepath.Join(t.TempDir(), "password")
@@ -60,6 +61,8 @@ func TestACLsOnTheCommandLine(t *testing.T) {
 	run(0, "world:anyone:r\n", "acl", "set", "/app", "world:anyone:r", "ip:10.0.0.0/8:w")
 }
 
+// If no superuser is configured, a denied administrative subcommand names the cause and advises setting HOLT_SUPER
+// instead of logging in. An ordinary write that an ACL denies still advises --user.
 func TestADenialWithoutASuperuserSaysHowToConfigureOne(t *testing.T) {
 	serve(t)
 	mustExit(t, cli.ExitDone, "", "create", "/motd", "hello", "--acl", "world:anyone:r")

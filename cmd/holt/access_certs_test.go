@@ -105,7 +105,7 @@ func TestSubcommandsExplainCertificateErrors(t *testing.T) {
 	} {
 		exit, _, err := holt(t.Context(), "", append([]string{"ls", "/"}, strings.Fields(tt.args)...)...)
 		if exit != tt.exit || !strings.Contains(err, tt.wantErr) || strings.Count(err, "\n") > 1 {
-			t.Errorf("%s: exit code %d, %q; want %d, %q", tt.args, exit, err, tt.exit, tt.wantErr)
+			t.Errorf("holt ls / %s: exit status %d, stderr %q; want %d and at most one line, with %q", tt.args, exit, err, tt.exit, tt.wantErr)
 		}
 	}
 	t.Setenv("HOLT_ENDPOINTS", "")

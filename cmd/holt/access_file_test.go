@@ -74,7 +74,7 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 	t.Setenv("HOLT_USER", "ann")
 	t.Setenv("HOLT_PASSWORD_FILE", file("ann"))
 	if out := wantNoWrite(cli.ExitUsage, "users: {billing: }", "--prune"); !strings.Contains(out, "your own account") {
-		t.Errorf("the refusal does not name its reason: %s", out)
+		t.Errorf("pruning the caller's account printed %q, want a refusal that says \"your own account\"", out)
 	}
 	const pruned = "users:\n  ann:\n    groups: [ops, superusers]\npolicies:\n  /:\n    - group:ops:r\nquotas: {}\n"
 	if _, warnings := mustExit(t, cli.ExitDone, pruned, "access", "apply", "-", "--prune"); !strings.Contains(warnings, "group:ops gains the read permission on /pay") {
@@ -85,6 +85,8 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 	}
 }
 
+// access apply and user add warn when they create a cluster account whose name is also in the members' users file. They
+// do not warn about an existing account or another name.
 func TestTakingOverAUserOfTheUsersFileCausesAWarning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	for _, name := range []string{"billing", "search"} {

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// policy set and policy rm warn if an identity gains a permission, or keeps a removed one through another entry or
+// policy. At most 20 nested policies are listed. Narrowing access, or granting it on an unused path, prints no warning.
 func TestPolicyChangesWarnAboutTheirEffects(t *testing.T) {
 	const below = " and the znodes below it, unless their ACLs deny it"
 	manyNested := []string{"policy set /teams group:ops:r"}

@@ -11,8 +11,8 @@ import (
 )
 
 // user add creates and updates a users file, and digest prints an ID for an ACL. Both read the password from standard
-// input.
-func TestUsersAndDigests(t *testing.T) {
+// input. An invalid name, a missing password or a missing users file setting is a usage error.
+func TestUserAddWritesAUsersFileAndDigestPrintsAnID(t *testing.T) {
 	list := filepath.Join(t.TempDir(), "users")
 	out, _ := mustExit(t, cli.ExitDone, "secret\n", "user", "add", "bob", "--users-file", list)
 	if out != "added bob to "+list+"\n" {
@@ -24,7 +24,7 @@ func TestUsersAndDigests(t *testing.T) {
 	}
 	l, err := users.Open(list, slog.New(slog.DiscardHandler))
 	if err != nil || !l.Fits(l.Hash("bob"), "better") || l.Fits(l.Hash("bob"), "secret") {
-		t.Errorf("the users file does not accept only the new password (error: %v)", err)
+		t.Errorf("after the password change, users.Open() returned the error %v, want a file that accepts \"better\" and rejects \"secret\"", err)
 	}
 	if out, _ = mustExit(t, cli.ExitDone, "secret\n", "digest", "bob"); out != "bob:huAluaVu3uER4LIpielGv9Qqk5x3YVDr6I2R/mXf2wE=\n" {
 		t.Errorf("holt digest printed %q, want the SHA-256 digest of bob:secret", out)

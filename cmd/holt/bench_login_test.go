@@ -13,7 +13,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The image has no temporary directory, and a hardened cluster rejects anonymous requests.
+// holt bench runs without errors against a member that requires a login, even if TMPDIR does not exist, as in the
+// container image.
 func TestBenchLogsInAndNeedsNoTemporaryDirectory(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()

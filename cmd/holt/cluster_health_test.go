@@ -14,6 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
+// holt health checks the URL in its argument, or else HOLT_HTTP_ADDR, or else HOLT_ENDPOINTS. It prints one line, and
+// exits with 0 if the member is ready (alive, with --live), with 1 if it is not, and with 2 for an invalid address.
 func TestHealthFindsItsMemberAndReportsItsStatus(t *testing.T) {
 	s := serve(t)
 	addr := strings.TrimPrefix(s.URL, "http://")
@@ -48,7 +50,8 @@ func TestHealthFindsItsMemberAndReportsItsStatus(t *testing.T) {
 		s.Node.Fail(c.faults)
 		exit, out, err := holt(t.Context(), "", strings.Fields(c.args)...)
 		if output := out + err; exit != c.exit || !strings.Contains(output, c.want) || strings.Count(output, "\n") != 1 {
-			t.Errorf("%s with HOLT_HTTP_ADDR=%s: exit %d, %q; want %d, %q", c.args, c.env, exit, output, c.exit, c.want)
+			t.Errorf("holt %s with HOLT_HTTP_ADDR=%s and HOLT_ENDPOINTS=%s: exit status %d, output %q; want %d and one line with %q",
+				c.args, c.env, c.endpoints, exit, output, c.exit, c.want)
 		}
 	}
 }

@@ -31,6 +31,8 @@ func saveBackup(t *testing.T) (s *clienttest.Server, file string) {
 	return s, file
 }
 
+// snapshot save writes a private file or standard output, and overwrites only with --force. verify accepts the backup,
+// and inspect describes it. restore needs --replace for a nonempty tree, drops ephemeral znodes and advances the zxid.
 func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	s, file := saveBackup(t)
 	zxid := s.State().Zxid
@@ -77,7 +79,8 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	tree := s.State().Tree
 	if report.Zxid != uint64(zxid) || report.Znodes != tree.Len() || report.DataBytes != tree.Bytes() || report.Sessions != 1 || report.Ephemerals != 1 || report.Format != s.State().Format() ||
 		len(report.Largest) != 2 || report.Largest[0] != (subtreeSize{"/", tree.Len(), tree.Bytes()}) || report.Largest[1] != (subtreeSize{"/app", tree.Len() - 1, tree.Bytes()}) {
-		t.Errorf("inspect --json reported %+v, which does not match the server's state", report)
+		t.Errorf("inspect --json reported %+v, want format %d, zxid %d, %d znodes, %d bytes, one session, one ephemeral znode, and / and /app as the largest",
+			report, s.State().Format(), zxid, tree.Len(), tree.Bytes())
 	}
 	if out, _ := mustExit(t, cli.ExitDone, "", "snapshot", "inspect", file); !strings.Contains(out, "last change  1970-01-01T00:00:00Z\n") || !strings.Contains(out, "/app\n") {
 		t.Errorf("inspect printed %q, want the time of the last change and /app", out)
@@ -85,11 +88,13 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 
 	s.Apply(znode.PutOp(znode.MustPath("/app"), "newer"))
 	if _, stderr := mustExit(t, cli.ExitRefused, "", "snapshot", "restore", file); !strings.Contains(stderr, "--replace") || dataAt(s, "/app") != "newer" {
-		t.Errorf("a restore into a nonempty tree printed %q, want advice to use --replace and no change", stderr)
+		t.Errorf("a restore into a nonempty tree printed %q and left /app = %q, want advice to use --replace and the value newer",
+			stderr, dataAt(s, "/app"))
 	}
 	out, _ = mustExit(t, cli.ExitDone, "", "snapshot", "restore", file, "--replace", "--json")
 	if !strings.Contains(out, `"from":`) || dataAt(s, "/app") != "one" || dataAt(s, "/app/e") != "(none)" {
-		t.Errorf("restore --replace printed %q, want a JSON report and the old data without the ephemeral znode", out)
+		t.Errorf("restore --replace printed %q and left /app = %q and /app/e = %q, want a JSON report, one and (none)",
+			out, dataAt(s, "/app"), dataAt(s, "/app/e"))
 	}
 	mustExit(t, cli.ExitDone, string(b), "snapshot", "restore", "-", "--replace")
 	if s.State().Zxid <= znode.ClockZxid(s.State().Time) {
@@ -126,11 +131,11 @@ func TestSnapshotSubcommandsReportFailures(t *testing.T) {
 		{"restore " + file + " --replace --endpoints http://" + processtest.RefusingAddr(t), cli.ExitUnreachable, "no response"},
 	} {
 		if _, stderr := mustExit(t, c.exit, "", append([]string{"snapshot"}, strings.Fields(c.args)...)...); !strings.Contains(stderr, c.wantErr) || strings.Count(stderr, "\n") != 1 {
-			t.Errorf("%s: stderr %q, want %q", c.args, stderr, c.wantErr)
+			t.Errorf("holt snapshot %s: stderr %q, want one line with %q", c.args, stderr, c.wantErr)
 		}
 	}
 	if s.State().Zxid != before {
-		t.Error("a failed subcommand changed the state")
+		t.Errorf("after the failed subcommands, the zxid is %d, want it unchanged at %d", s.State().Zxid, before)
 	}
 	// A restore skips an unreachable member, but tries no other member once one may have applied the backup.
 	mustExit(t, cli.ExitDone, "", "snapshot", "restore", file, "--replace", "--endpoints", "http://"+processtest.RefusingAddr(t)+","+s.URL)
@@ -175,10 +180,12 @@ func TestARestoreInterruptedBeforeItsUploadChangesNothing(t *testing.T) {
 		t.Errorf("exit status %d, stderr %q; want a definite failure", exit, stderr)
 	}
 	if s.State().Zxid != before {
-		t.Error("the interrupted restore changed the state")
+		t.Errorf("after the interrupted restore, the zxid is %d, want it unchanged at %d", s.State().Zxid, before)
 	}
 }
 
+// snapshot save encrypts a file named *.age for --recipient, or else for HOLT_BACKUP_RECIPIENTS, and writes nothing
+// without a valid recipient. The variable does not encrypt files with other names.
 func TestABackupWhoseNameEndsInAgeIsNeverPlaintext(t *testing.T) {
 	serve(t)
 	key, err := age.GenerateX25519Identity() //nolint:staticcheck // Existing X25519 keys must keep working.
@@ -223,7 +230,8 @@ func TestSnapshotSaveRefusesATerminal(t *testing.T) {
 		status := term.Await(`exited (\d+)\s`)
 		got := status == "2" && strings.Contains(term.Output(), "to a terminal")
 		if asked := len(e.server.Requests()) > before; got != refused || asked == refused {
-			t.Errorf("holt snapshot save %s printed %q, want a refusal: %t", destination, term.Output(), refused)
+			t.Errorf("holt snapshot save %s printed %q and sent a request: %t; want a refusal without a request: %t",
+				destination, term.Output(), asked, refused)
 		}
 	}
 }

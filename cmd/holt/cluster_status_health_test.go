@@ -10,7 +10,8 @@ import (
 	"holt/raftfsm/command"
 )
 
-// A rolling restart waits for status 0 before it stops the next member, which would lose the quorum beside a sick one.
+// holt status exits with 1 and names a member that is ready but reports a stalled disk. A rolling restart relies on
+// that status, because stopping another member would lose the quorum.
 func TestStatusFailsWhileAMemberMakesNoProgress(t *testing.T) {
 	sick := &command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
 	serve(t).Node.Fail(apitest.Faults{

@@ -16,7 +16,7 @@ func matches(want, s string) bool {
 	return s == want || regexp.MustCompile(`\A(?:`+want+`)\z`).MatchString(s)
 }
 
-func TestStatusOfAHealthyCluster(t *testing.T) {
+func TestStatusOfAHealthyClusterSucceedsAndPrintsATableOrJSON(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{
 		Others: []httpapi.Member{{ID: "n2", Voter: true}, {ID: "watcher", Observer: true}, {ID: "new", Observer: true}},

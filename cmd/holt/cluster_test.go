@@ -11,6 +11,8 @@ import (
 	"holt/raftfsm/command"
 )
 
+// holt cluster adds, lists, promotes, demotes and removes members, and transfers leadership. An unknown member, an
+// unsafe removal and invalid arguments each have their own exit status and message.
 func TestClusterSubcommandsChangeMembersAndTheLeader(t *testing.T) {
 	s := serve(t)
 	n3 := httpapi.Member{ID: "n3", RaftAddr: "n3:7071", URL: "http://n3:7070"}

@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/command"
 )
 
-func TestClusterUpgradeReportsTheVersionOrTheObstacle(t *testing.T) {
+func TestClusterUpgradePrintsTheVersionOrTheMemberThatBlocksIt(t *testing.T) {
 	s := serve(t)
 	if exit, out, err := holt(t.Context(), "", "cluster", "upgrade"); exit != 0 || out != "the cluster is at version 13\n" {
 		t.Errorf("exit status %d, output %q, error %q; want 0 and version 13", exit, out, err)

@@ -10,6 +10,8 @@ import (
 	"holt/httpapi/apitest"
 )
 
+// On a terminal, holt diff prints an added znode in green, and holt status prints an unreachable member in red. Without
+// a terminal, holt status prints no escape sequences.
 func TestATerminalShowsChangesAndFaultsInColour(t *testing.T) {
 	s := serveAllModes(t)
 	s.Node.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2", Voter: true}}})

@@ -80,7 +80,7 @@ func runCommandCases(t *testing.T, cases []commandCase) {
 				t.Errorf("printed %q, want %q", out, c.out)
 			}
 			if !strings.Contains(err, c.err) || c.err == "" && err != "" || strings.Count(err, "\n") > 1 {
-				t.Errorf("stderr %q, want one line with %q", err, c.err)
+				t.Errorf("stderr %q, want one line with %q, or nothing if that is empty", err, c.err)
 			}
 			if path, data, ok := strings.Cut(c.at, "="); ok && dataAt(s, path) != data {
 				t.Errorf("%s contains %.50q, want %.50q", path, dataAt(s, path), data)
@@ -107,6 +107,8 @@ func TestGetPrintsDataOrReportsAnError(t *testing.T) {
 	})
 }
 
+// holt set writes data from an argument, standard input or a file. With a failed precondition, invalid flags, a missing
+// parent or oversized data, it reports the cause and changes nothing.
 func TestSetWritesDataOrLeavesTheZnodeUnchanged(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "data")
 	if err := os.WriteFile(file, []byte("from\x00a file"), 0o600); err != nil {
@@ -143,6 +145,8 @@ func TestSetWritesDataOrLeavesTheZnodeUnchanged(t *testing.T) {
 	})
 }
 
+// holt create prints the path of the new znode. With an existing znode, a missing parent or invalid flags, it reports
+// the cause and creates nothing.
 func TestCreatePrintsTheNewPathOrCreatesNothing(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "create /new", out: "/new\n", at: "/new="},
@@ -167,6 +171,8 @@ func TestCreatePrintsTheNewPathOrCreatesNothing(t *testing.T) {
 	})
 }
 
+// holt rm deletes a znode, or a subtree with -r. It reports the cause and deletes nothing if a precondition fails, the
+// flags conflict, the znode is missing, or it has children and -r is absent.
 func TestRmDeletesOnlyIfItsFlagsAndPreconditionsAreValid(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "rm /app/x", at: "/app/x=(none)"},
@@ -270,7 +276,8 @@ func TestFailuresAndTheirExitCodes(t *testing.T) {
 			exit, _, err = holt(t.Context(), "", append(strings.Fields(c.args), "--timeout=500ms", "--json")...)
 			var p wire.Problem
 			if jerr := json.Unmarshal([]byte(err), &p); jerr != nil || p.Code != wire.Code(c.code) || p.Detail == "" || exit != c.exit {
-				t.Errorf("with --json: exit status %d, stderr %q (%v); want code %s", exit, err, jerr, c.code)
+				t.Errorf("with --json: exit status %d, stderr %q (decoding: %v); want %d and a problem with a detail and the code %s",
+					exit, err, jerr, c.exit, c.code)
 			}
 		})
 	}
@@ -339,7 +346,8 @@ func TestLsReadsAllPages(t *testing.T) {
 		}
 	})
 	if exit, out, err := holt(t.Context(), "", "ls", "-R", "/app"); exit != 0 || !strings.HasSuffix(out, "/app/y\n") {
-		t.Errorf("holt ls -R: exit status %d, stderr %q; want 0 and a listing that ends with /app/y", exit, err)
+		t.Errorf("holt ls -R: exit status %d, stderr %q, output ending in %q; want 0 and a listing that ends with /app/y",
+			exit, err, out[max(0, len(out)-40):])
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
+// Bash completion offers subcommands, flags, flag values, znode paths or local files, depending on the position. If
+// nothing fits or the server is unreachable, it offers nothing and reports no error.
 func TestCompletionOffersSubcommandsFlagsAndPaths(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
@@ -33,12 +35,13 @@ func TestCompletionOffersSubcommandsFlagsAndPaths(t *testing.T) {
 		words := strings.Split(c.line, " ")
 		exit, out, err := holt(t.Context(), "", "complete", "bash", "--", "holt "+c.line, words[len(words)-1])
 		if got := strings.Join(strings.Split(strings.TrimSpace(out), "\n"), " "); exit != cli.ExitDone || err != "" || got != c.want {
-			t.Errorf("holt %s: exit status %d, %q, want %q, stderr %q", c.line, exit, got, c.want, err)
+			t.Errorf("completing %q: exit status %d, candidates %q, stderr %q; want 0, %q and no error", c.line, exit, got, err, c.want)
 		}
 	}
 }
 
-// Bash starts a new word after each colon and equals sign, and replaces only that last part.
+// For bash, completion prints only the part of a candidate after the last typed colon or equals sign, because bash
+// replaces only that part. Special characters are escaped, and a quoted word gets no candidate.
 func TestBashGetsTheEndOfAWord(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/a:b=cd"), "", znode.Persistent))
@@ -48,7 +51,7 @@ func TestBashGetsTheEndOfAWord(t *testing.T) {
 		{`holt get /odd\ n`, `/odd\ n`, `/odd\ name\;` + "\n"}, {`holt get "/odd n`, "/odd n", ""}, {"holt get /a:b=c", "other", ""}, {"", "", ""}, {"holt", "", ""},
 	} {
 		if exit, out, err := holt(t.Context(), "", "complete", "bash", "--", c.line, c.piece); exit != cli.ExitDone || err != "" || out != c.want {
-			t.Errorf("%s: exit status %d, output %q, want %q, stderr %q", c.line, exit, out, c.want, err)
+			t.Errorf("completing %q in %q: exit status %d, output %q, stderr %q; want 0, %q and no error", c.piece, c.line, exit, out, err, c.want)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func TestErrorsNameTheProxyThatResponded(t *testing.T) {
 }
 
 // Without its trailer, an export may be incomplete. It fails, leaves no file, and blames the proxy instead of the members.
-func TestAnExportWithoutItsTrailer(t *testing.T) {
+func TestAnExportFailsIfAProxyDropsItsHTTPTrailer(t *testing.T) {
 	s := serve(t)
 	s.Before(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Server", "nginx/1.22.1")

@@ -66,7 +66,9 @@ func TestDemoteFailsWithoutSendingAChangeIfThereIsNoLeader(t *testing.T) {
 	}
 }
 
-// Without a quorum, reads warn that they may be stale, or fail if HOLT_SYNC is "required". Writes send no sync.
+// Without a quorum, reads warn that they may be stale, or fail if HOLT_SYNC is "required". --json and holt cluster omit
+// the warning. Writes and completion send no sync request, nor by default does --consistency local. Any other value of
+// HOLT_SYNC is a usage error.
 func TestCommandsWithoutAQuorum(t *testing.T) {
 	const warning = "holt: warning: no member has confirmed a quorum, so the result may be stale\n"
 	for _, c := range []struct {
@@ -137,7 +139,7 @@ func TestProgramsInheritTheMemberAndTheNeedForASync(t *testing.T) {
 		p := startSubcommand(t, s, false, args...)
 		want := "<" + c.want + " " + good + "," + bad.URL + ">"
 		if status, _ := p.Exit(); status != 0 || !strings.Contains(p.Output(), want) {
-			t.Errorf("%s: exit status %d with the output %q, want %q", c.args, status, p.Output(), want)
+			t.Errorf("holt %s: exit status %d with the output %q, want 0 and %q", c.args, status, p.Output(), want)
 		}
 	}
 }

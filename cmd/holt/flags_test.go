@@ -73,7 +73,8 @@ func parseServeFlag(t *testing.T, flag string) (member.Config, error) {
 	return c.Serve.Config, err
 }
 
-// As in other tools, flags may precede the subcommand, and --version and delete are accepted.
+// Flags may precede the subcommand, --version works alone, and delete is an alias of rm. An unknown or incomplete
+// leading flag, or --version before a subcommand, is a usage error.
 func TestAlternativeCommandLineForms(t *testing.T) {
 	s := serve(t)
 	t.Setenv("HOLT_ENDPOINTS", "http://127.0.0.1:1")
@@ -119,7 +120,8 @@ func TestEverySettingHasAFlag(t *testing.T) {
 	}
 }
 
-// HOLT_REQUIRE_PRECONDITION stays compatible with a Boolean setting, whose flag needs no value.
+// --require-precondition and HOLT_REQUIRE_PRECONDITION accept true, 1, false and all. The flag without a value means
+// true, and it rejects an unknown word.
 func TestRequirePreconditionAcceptsBooleansAndAll(t *testing.T) {
 	var s commands
 	parser, err := newParser(&s, cli.OSConsole())

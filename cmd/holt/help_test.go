@@ -21,6 +21,8 @@ func helpText(t *testing.T, args string) string {
 	return out
 }
 
+// holt help lists every exit status, the short overview lists none, and the help of a subcommand lists only the
+// statuses above 2 that it can return.
 func TestHelpListsOnlyTheExitStatusesThatApply(t *testing.T) {
 	const all = "0 1 2 3 4 5 6 7 8 9 10 11 124 125 126 127"
 	for args, want := range map[string]string{
@@ -42,12 +44,12 @@ func TestHelpListsOnlyTheExitStatusesThatApply(t *testing.T) {
 func TestHelpStartsWithTheEverydaySubcommands(t *testing.T) {
 	rest := helpText(t, "help")
 	if strings.Contains(rest, "bench-bare") {
-		t.Error("a hidden subcommand is listed")
+		t.Errorf("holt help lists the hidden subcommand bench-bare:\n%s", rest)
 	}
 	for _, next := range []string{"\nRun a cluster:\n  serve ", "\nRead and write znodes:\n  get ", "\n  lock ", "\n  recover ", "\n  version "} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, next); !found {
-			t.Fatalf("%q is missing or out of order", next)
+			t.Fatalf("in the output of holt help, %q is missing or out of order", next)
 		}
 	}
 	own, common, _ := strings.Cut(helpText(t, "set --help"), "\nCommon flags:\n")
@@ -56,7 +58,8 @@ func TestHelpStartsWithTheEverydaySubcommands(t *testing.T) {
 	}
 }
 
-// Spelling out "local" turns off the check against stale reads, so it must not look like the default.
+// The help shows --consistency=LEVEL instead of a default value. An explicit "local" turns off the check against stale
+// reads, so it must not look like the default.
 func TestHelpShowsNoDefaultForTheConsistency(t *testing.T) {
 	for _, args := range []string{"get --help", "ls --help", "snapshot save --help"} {
 		if text := helpText(t, args); !strings.Contains(text, "--consistency=LEVEL") {
@@ -65,7 +68,7 @@ func TestHelpShowsNoDefaultForTheConsistency(t *testing.T) {
 	}
 }
 
-func TestEverySubcommandHasValidHelpTags(t *testing.T) {
+func TestEverySubcommandHasAHelpGroupAndListsOnlyKnownExitStatuses(t *testing.T) {
 	parser, err := newParser(&commands{}, cli.OSConsole())
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
+// After a few writes, holt history lists the changes, --at reads earlier states, holt revert restores them, and history
+// erase removes old values. The output and exit status of each step are checked, including invalid uses.
 func TestHistorySubcommandsPrintTheExpectedOutputAndStatus(t *testing.T) {
 	s := serve(t) // It has written zxids 1 to 3.
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
@@ -59,6 +61,8 @@ func TestHistorySubcommandsPrintTheExpectedOutputAndStatus(t *testing.T) {
 	}
 }
 
+// history --diff shows the document type of a value, such as string or number, when it changes. It still succeeds,
+// without types, if a member of an older release rejects the request for them.
 func TestHistoryDiffShowsAChangeOfType(t *testing.T) {
 	s := serve(t)
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
@@ -81,7 +85,7 @@ func TestHistoryDiffShowsAChangeOfType(t *testing.T) {
 	}
 }
 
-func TestLongHistoryIsReadInFewPages(t *testing.T) {
+func TestAHistoryOf12000ChangesIsReadInThreePages(t *testing.T) {
 	const changes = 12_000
 	s := serve(t)
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
@@ -96,6 +100,8 @@ func TestLongHistoryIsReadInFewPages(t *testing.T) {
 	}
 }
 
+// A revert of more than MaxRevertChanges changes is refused, with the advice to use export --at, rm -r --batch and
+// import --replace. Following that advice restores the paths and data of the subtree.
 func TestAdviceForATooLargeRevertRestoresTheSubtree(t *testing.T) {
 	tier.Slow(t)
 	const tooMany = service.MaxRevertChanges + 1

@@ -10,7 +10,8 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
-// Another process may hold an address briefly, both at the first start and at a restart.
+// If its HTTP or Raft address is in use, holt serve exits with ExitTransient and names the variable, both at the first
+// start and at a restart. Another process may hold the address only briefly.
 func TestAnAddressInUseIsATransientFailure(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

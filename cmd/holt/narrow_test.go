@@ -7,7 +7,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// The parser is built only for the given subcommand, which keeps all its flags. Those in aboutAll get the complete parser.
+// The parser is built only for the subcommand on the command line, which keeps all its flags. Subcommands that need to
+// know the others, such as help, are listed in aboutAll and get the complete parser.
 func TestTheParserIsNarrowedToTheGivenSubcommand(t *testing.T) {
 	complete, err := newParser(&commands{}, cli.OSConsole())
 	if err != nil {
@@ -24,7 +25,8 @@ func TestTheParserIsNarrowedToTheGivenSubcommand(t *testing.T) {
 				t.Errorf("the parser for %s has only %d subcommands, want all", subcommand.Name, len(got))
 			}
 		case len(got) != 1 || got[0].Summary() != subcommand.Summary() || len(got[0].Flags) != len(subcommand.Flags):
-			t.Errorf("the parser for %s has %d subcommands, starting with %s; want only that one, with all its flags", subcommand.Summary(), len(got), got[0].Summary())
+			t.Errorf("the parser for %s has %d subcommands, starting with %s and its %d flags; want only that one, with %d flags",
+				subcommand.Summary(), len(got), got[0].Summary(), len(got[0].Flags), len(subcommand.Flags))
 		}
 	}
 }

@@ -131,6 +131,8 @@ func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 	}
 }
 
+// If standard output and standard error both go to the export file, holt export omits its summary, so that the file
+// contains only the export.
 func TestAnExportStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
 	serve(t)
 	for _, command := range []string{"export /app", "export /app -o OUT", "export /app --json -o OUT", "export /app --format yaml -o OUT"} {
@@ -144,7 +146,7 @@ func TestAnExportStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
 	}
 }
 
-func TestAnExportPrintsItsWarningsToMergedStreams(t *testing.T) {
+func TestAnExportStillPrintsWarningsIfStdoutAndStderrAreOneFile(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/app/container"), "", znode.Container))
 	for _, command := range []string{"export /app --format yaml", "export /app --format yaml --json"} {
@@ -164,7 +166,7 @@ func TestAnExportPrintsItsWarningsToMergedStreams(t *testing.T) {
 	}
 }
 
-func TestAFailedExportPrintsItsErrorToMergedStreams(t *testing.T) {
+func TestAFailedExportStillPrintsItsErrorIfStdoutAndStderrAreOneFile(t *testing.T) {
 	serve(t)
 	if exit, got := runWithMergedStreams(t, "export /none -o OUT"); exit != cli.ExitNotFound || !strings.Contains(got, "no_node") {
 		t.Errorf("the export of a missing znode exited with %d and wrote %q, want the error no_node", exit, got)
@@ -191,7 +193,7 @@ func runWithMergedStreams(t *testing.T, command string) (exit int, contents stri
 	return exit, string(written)
 }
 
-func TestABackupStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
+func TestABackupStaysIntactIfStdoutAndStderrBothGoToItsFile(t *testing.T) {
 	serve(t)
 	file, err := os.CreateTemp(t.TempDir(), "backup")
 	if err != nil {

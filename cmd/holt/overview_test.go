@@ -11,6 +11,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
+// In a build without the Unix-only subcommands, as on Windows, the error for each of them suggests WSL 2 or Docker.
 func TestSubcommandsThatWindowsLacksNameWSLAndDocker(t *testing.T) {
 	unix, err := newParser(&struct {
 		memberCommands

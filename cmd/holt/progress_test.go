@@ -21,6 +21,8 @@ func onTerminal(t *testing.T, args string) string {
 	return stderr.String()
 }
 
+// On a terminal, export, import, snapshot save and snapshot restore show a byte count and erase it at the end. With
+// --json or without a terminal, export shows no progress.
 func TestLongSubcommandsShowProgressOnlyOnATerminal(t *testing.T) {
 	serve(t)
 	dir := t.TempDir()

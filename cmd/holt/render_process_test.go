@@ -42,6 +42,7 @@ func TestRenderWatchRereadsTheTemplateOnHangup(t *testing.T) {
 	}
 }
 
+// The temporary file that render --check receives in HOLT_FILE has the same extension as the output file.
 func TestRenderCheckSeesTheOutputsExtension(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -51,6 +52,8 @@ func TestRenderCheckSeesTheOutputsExtension(t *testing.T) {
 	}
 }
 
+// If the output file is a bind mount in a read-only directory, render overwrites it in place, but only after --check
+// has passed.
 func TestRenderWritesAMountPointInPlaceAfterTheCheck(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "unshare")

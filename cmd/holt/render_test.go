@@ -86,7 +86,7 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	expect(cli.ExitUnreachable, "(no_leader)", "é", "é", "--timeout", "200ms")
 	expect(0, "", "2", "é2", "--consistency", "local")
 	if after, _ := os.Stat("out"); os.SameFile(before, after) || after.Mode().Perm() != 0o640 {
-		t.Errorf("the file has the mode %v, want a new inode with the mode 0640", after.Mode())
+		t.Errorf("the file has the mode %v (same inode: %t), want a new inode with the mode 0640", after.Mode(), os.SameFile(before, after))
 	}
 	s.Apply(znode.SetOp(x, "3"))
 	expect(cli.ExitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")

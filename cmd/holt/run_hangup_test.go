@@ -29,6 +29,8 @@ func startSubcommand(t *testing.T, s *clienttest.Server, nohup bool, args ...str
 	return processtest.Start(t, cmd)
 }
 
+// On SIGHUP, create --ephemeral deletes its znode, watch --exec sends SIGTERM to its command, and both exit with status
+// 0. Under nohup, both keep running.
 func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 	tier.Slow(t)
 	const command = `trap "echo ended; exit" TERM; sleep 60 & echo "begun $HOLT_DATA"; wait`
@@ -59,7 +61,7 @@ func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 		before := renewals(s.Requests())
 		processtest.Eventually(t, "the session is renewed after the hangup", func() bool { return renewals(s.Requests()) >= before+2 })
 		if dataAt(s, "/lock") != "me" {
-			t.Error("/lock did not survive SIGHUP under nohup")
+			t.Errorf("after SIGHUP under nohup, /lock = %q, want me", dataAt(s, "/lock"))
 		}
 		p.Signal(syscall.SIGTERM)
 		if code, _ := p.Exit(); code != cli.ExitDone || dataAt(s, "/lock") != "(none)" {

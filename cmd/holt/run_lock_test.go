@@ -65,7 +65,7 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 		p := startSubcommand(t, s, false, args...)
 		code, _ := p.Exit()
 		if code != c.exit || !strings.Contains(p.Output(), c.want) || strings.Contains(p.Output(), "ran\n") {
-			t.Errorf("%s: exit code %d, want %d: %q, want %q in it", c.args, code, c.exit, p.Output(), c.want)
+			t.Errorf("holt %s: exit status %d, output %q; want %d and output with %q and without \"ran\"", c.args, code, p.Output(), c.exit, c.want)
 		}
 	}
 	if n := countChildren(s, "/a") + countChildren(s, "/taken"); n != 1 {
@@ -81,7 +81,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 			p := startSubcommand(t, s, false, "lock", "/a", "--", "/bin/sh", "-c", `trap "echo told; exit 7" TERM INT HUP; echo "(begun)"; while :; do sleep 0.05; done`)
 			p.Await(`(\(begun\))`)
 			if countChildren(s, "/a") != 1 {
-				t.Error("the lock is not held while the program runs")
+				t.Errorf("while the program runs, the lock has %d queue entries, want 1", countChildren(s, "/a"))
 			}
 			p.Signal(sig)
 			if code, by := p.Exit(); code != 7 || !strings.Contains(p.Output(), "told") {
@@ -94,7 +94,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 	}
 }
 
-// A lock is lost when its session ends or its lock queue entry is deleted.
+// holt lock exits with ExitLost if its session ends or its lock queue entry is deleted while its program runs.
 func TestACommandEndsWhenItsLockIsLost(t *testing.T) {
 	tier.Slow(t)
 	for name, lose := range map[string]func(s *clienttest.Server, entry znode.Path){

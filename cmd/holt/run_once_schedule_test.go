@@ -9,8 +9,9 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// With a schedule of every second, a run at 400 ms does not prevent the next one at 950 ms, while calls at 800 and 1300
-// ms are skipped. The in-memory server's clock starts in 1970 and advances by one millisecond per transaction.
+// A late run counts for its scheduled time. With a schedule of every second, the run at 400 ms counts for second 0, and
+// a slightly early call at 950 ms runs for second 1. Calls at 800 and 1300 ms are skipped. The in-memory server's clock
+// starts in 1970 and advances by one millisecond per transaction.
 func TestOnceLateRunDoesNotCancelTheNextScheduledRun(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -27,6 +28,8 @@ func TestOnceLateRunDoesNotCancelTheNextScheduledRun(t *testing.T) {
 	}
 }
 
+// If its program cannot be executed, holt once fails and the next call may still run the job. A program that starts and
+// then exits with 127 does count as a run.
 func TestOnceDoesNotCountAJobThatCannotStartAsARun(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

@@ -54,6 +54,8 @@ func TestOnceRunsOncePerPeriodByTheLeadersClock(t *testing.T) {
 	expect("", 3, "ran\n")
 }
 
+// holt once skips a job whose last run is still in progress, even after the period. It runs the job once the session of
+// that run has expired.
 func TestOnceSkipsWhileTheLastRunIsInProgress(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -69,7 +71,7 @@ func TestOnceSkipsWhileTheLastRunIsInProgress(t *testing.T) {
 	}
 }
 
-func TestOnceRejectsBadInput(t *testing.T) {
+func TestOnceRejectsInvalidFlagsAndAZnodeThatItDidNotWrite(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "once /app --every 1h -- true", exit: cli.ExitNotRun, err: "holt once did not write", at: "/app=one"},
 		{args: "once /job -- true", exit: cli.ExitUsage, err: "--every", at: "/job=(none)"},
@@ -78,6 +80,8 @@ func TestOnceRejectsBadInput(t *testing.T) {
 	})
 }
 
+// For an hourly job, holt once ignores a recorded run that lies 30 days ahead of the leader's clock, and runs the job.
+// A record that lies 30 minutes ahead still makes it skip.
 func TestOnceIgnoresARunFromTheDistantFuture(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

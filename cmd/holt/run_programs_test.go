@@ -30,7 +30,9 @@ func (e *scriptEnv) runScript(script string) string {
 	return p.Output()
 }
 
-// A program prints the same output under each subcommand that wraps it as when it runs directly.
+// Under lock, elect and the other subcommands that wrap a program, the program has the same output and exit status as
+// when it runs directly. The cases cover file descriptors, limits, arguments, signals and background processes, and
+// list the subcommands that differ by design.
 func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -220,6 +222,8 @@ func TestCtrlCDuringTheCleanupAbortsTheScript(t *testing.T) {
 	}
 }
 
+// If Ctrl-C is typed while barrier together waits for the other participants to finish, the calling script dies from
+// SIGINT.
 func TestCtrlCWhileWaitingForTheOtherParticipantsAbortsTheScript(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, awaitRelease)
@@ -278,7 +282,8 @@ func TestSignalDuringTheBackgroundWaitSetsOnlyHoltsStatus(t *testing.T) {
 	}
 }
 
-// The program receives Ctrl-C directly, and can exit before holt notices the signal.
+// If the program traps Ctrl-C and exits with status 0, holt lock also exits with 0. The program receives the signal
+// directly, and can exit before holt notices it.
 func TestHandledCtrlCKeepsTheProgramsStatus(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `trap 'exit 0' INT; (trap '' INT; echo started; exec sleep 300) & wait`)
@@ -384,6 +389,8 @@ func TestFailedCleanupDoesNotHideTheResult(t *testing.T) {
 	}
 }
 
+// holt lock and queue work exit with their usual status if they have a warning or error to print, but standard error is
+// a broken or full pipe.
 func TestUnusableStderrDoesNotChangeTheStatus(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -408,7 +415,9 @@ func TestUnusableStderrDoesNotChangeTheStatus(t *testing.T) {
 	}
 }
 
-// Without CAP_KILL, root may not signal another user's process, just as a user may not signal one behind sudo.
+// When the lock is lost or holt is killed, a process that holt may not signal is named in a warning, and the program's
+// other processes are stopped. Without CAP_KILL, root may not signal another user's process, just as a user may not
+// signal one behind sudo.
 func TestAProcessThatCannotBeStoppedIsReported(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "setpriv")
@@ -445,6 +454,8 @@ func TestAProcessThatCannotBeStoppedIsReported(t *testing.T) {
 	}
 }
 
+// If the program is not found and its name looks like a whole command line, such as 'echo a | cat', the error suggests
+// sh -c. The error for an ordinary missing program does not.
 func TestAQuotedCommandLineSuggestsAShell(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

@@ -19,6 +19,8 @@ import (
 	"holt/tests/tier"
 )
 
+// queue put and the simple barrier subcommands succeed, and an expired --wait gives its own status and message. Invalid
+// arguments of queue, barrier, register and demo are usage errors.
 func TestQueueBarrierAndRelatedSubcommandsHandleTheirArguments(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "queue put /jobs sweep", out: "/jobs/item-0000000000\n", at: "/jobs/item-0000000000=sweep"},
@@ -52,11 +54,11 @@ func TestQueueTakeWithoutACommandPrintsAndRemovesTheItem(t *testing.T) {
 			t.Fatal(err)
 		}
 		if exit, out, err := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitDone || !strings.HasPrefix(out, want) {
-			t.Errorf("exit status %d, output %q, stderr %q; want 0 and the prefix %q", exit, out, err, want)
+			t.Errorf("holt %s: exit status %d, output %q, stderr %q; want 0 and the prefix %q", args, exit, out, err, want)
 		}
 	}
 	if exit, out, _ := holt(t.Context(), "", "ls", "/jobs"); exit != cli.ExitDone || strings.Contains(out, "item-") {
-		t.Errorf("holt ls printed %q, want no remaining items", out)
+		t.Errorf("holt ls exited with %d and printed %q, want 0 and no remaining items", exit, out)
 	}
 }
 
@@ -77,7 +79,7 @@ func TestQueueTakeRemovesTheItemOnlyIfItsCommandSucceeds(t *testing.T) {
 			t.Errorf("exit status %d, want %d, output %q, want the item's data and path", code, c.exit, p.Output())
 		}
 		if left := dataAt(s, "/jobs/item-0000000000"); left != c.left {
-			t.Errorf("the item contains %q, want %q", left, c.left)
+			t.Errorf("after the command %q, the item contains %q, want %q", c.line, left, c.left)
 		}
 	}
 	p := startSubcommand(t, s, false, "queue", "take", "/jobs", "--wait", "0s", "--", "/bin/echo", "ran")
@@ -86,6 +88,8 @@ func TestQueueTakeRemovesTheItemOnlyIfItsCommandSucceeds(t *testing.T) {
 	}
 }
 
+// If the znode that marks an item as taken is deleted while the command runs, queue take exits with ExitLost and the
+// item stays in the queue.
 func TestALostClaimStopsTheCommandAndKeepsTheItem(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/jobs"), "", znode.Persistent))
@@ -94,7 +98,8 @@ func TestALostClaimStopsTheCommandAndKeepsTheItem(t *testing.T) {
 	p.Await(`(\(begun\))`)
 	s.Apply(znode.DeleteOp(znode.MustPath("/jobs/item-0000000000/taken")))
 	if code, _ := p.Exit(); code != cli.ExitLost || dataAt(s, "/jobs/item-0000000000") != "sweep" {
-		t.Errorf("exit status %d, output %q; want 124 and the item still in the queue", code, p.Output())
+		t.Errorf("exit status %d, output %q, item %q; want 124 and the item sweep still in the queue",
+			code, p.Output(), dataAt(s, "/jobs/item-0000000000"))
 	}
 }
 
@@ -141,6 +146,8 @@ func TestWatchSignalsAService(t *testing.T) {
 	})
 }
 
+// An item whose command fails is delayed by a backoff that doubles, while the next item can be taken. After
+// --max-attempts failures, queue take moves it to the --dead-letter queue.
 func TestFailingItemIsHeldBackAndThenDeadLettered(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `echo "$HOLT_DATA $HOLT_ATTEMPT"; [ "$HOLT_DATA" != sweep ]`)
@@ -168,11 +175,13 @@ func TestFailingItemIsHeldBackAndThenDeadLettered(t *testing.T) {
 	endBackoff("2000")
 	take(1, "sweep 3\nholt queue take: moved /jobs/item-0000000000 to /failed/jobs/item-0000000000")
 	if dataAt(e.server, "/jobs/item-0000000000") != "(none)" || dataAt(e.server, "/failed/jobs/item-0000000000") != "sweep" {
-		t.Error("after three failures, the item was not moved from /jobs to /failed/jobs")
+		t.Errorf("after three failures, the item is %q in /jobs and %q in /failed/jobs, want (none) and sweep",
+			dataAt(e.server, "/jobs/item-0000000000"), dataAt(e.server, "/failed/jobs/item-0000000000"))
 	}
 }
 
-// An item that kills its worker counts as failed too, and is moved without being run again.
+// An attempt during which the worker is killed counts as a failure. With --max-attempts 1, the next worker moves the
+// item to the dead-letter queue without running it, and runs the following item.
 func TestItemThatKillsItsWorkerIsDeadLettered(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -183,7 +192,8 @@ func TestItemThatKillsItsWorkerIsDeadLettered(t *testing.T) {
 	e.server.Apply(znode.DeleteOp(znode.MustPath("/jobs/item-0000000000/taken"))) // the claim expires
 	status, out := e.run("holt queue take /jobs --dead-letter /failed --max-attempts 1 -- printenv HOLT_DATA")
 	if status != cli.ExitDone || !strings.HasSuffix(out, "\nwater\n") || dataAt(e.server, "/failed/item-0000000000") != "sweep" {
-		t.Errorf("exit status %d, output %q; want 0, the first item in /failed and a run for the second", status, out)
+		t.Errorf("exit status %d, output %q, dead letter %q; want 0, a run for water and the dead letter sweep",
+			status, out, dataAt(e.server, "/failed/item-0000000000"))
 	}
 }
 
@@ -221,7 +231,7 @@ func TestBarrierTogetherRejectsADifferentSize(t *testing.T) {
 		t.Errorf("the first participant: exit status %d, output %q; want 0 and one run", status, first.Output())
 	}
 	if status, out := e.run("holt barrier together /step 1 -- true"); status != cli.ExitDone {
-		t.Errorf("a later round cannot use another size: %q", out)
+		t.Errorf("a later round with another size: exit status %d, output %q; want 0", status, out)
 	}
 }
 
@@ -272,7 +282,7 @@ func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
 
 // Without the write permission, queue work exits with status 125 and names that permission. The item is left ready if
 // the policy covers the queue, and delayed if it covers only the item.
-func TestAWorkerThatCannotRenewKeepsNoClaim(t *testing.T) {
+func TestQueueWorkWithoutWritePermissionExitsAndLeavesNoItemRunning(t *testing.T) {
 	t.Parallel()
 	for policy, want := range map[string]string{"/jobs": "1 ready", "/jobs/item-0000000000": "0 ready, 0 running, 1 delayed"} {
 		e := newScriptEnv(t, "")
@@ -319,6 +329,8 @@ func TestQueueWorkStopsGracefully(t *testing.T) {
 	}
 }
 
+// queue work retries while there is no leader, and then runs the next item. While it waits for more items, SIGTERM
+// makes it exit with status 0.
 func TestQueueWorkOutlivesAnOutageAndStopsWhileIdle(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -370,6 +382,8 @@ func TestQueueWorkReplacesOnlyItsOwnSession(t *testing.T) {
 	}
 }
 
+// As process 1 of a PID namespace, as in a container, queue work reaps orphans. After SIGTERM, it finishes its job,
+// takes no other and exits with status 0.
 func TestQueueWorkStopsGracefullyAsProcess1(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "unshare")
@@ -383,7 +397,7 @@ func TestQueueWorkStopsGracefullyAsProcess1(t *testing.T) {
 	}
 }
 
-func TestQueueWorkOutlastsAnUpgradeOfItsExecutable(t *testing.T) {
+func TestQueueWorkKeepsRunningJobsAfterItsExecutableIsRemovedOrReplaced(t *testing.T) {
 	if !onLinux {
 		t.Skip("other systems cannot start a removed executable")
 	}
@@ -396,8 +410,8 @@ func TestQueueWorkOutlastsAnUpgradeOfItsExecutable(t *testing.T) {
 	}
 }
 
-// A worker whose executable is no longer usable cannot start a guardian. It exits with status 125, and leaves the next
-// item ready.
+// If the holt binary loses its execute permission, queue work cannot start the copy of itself that supervises a job. It
+// exits with status 125, and leaves the next item ready instead of counting a failure.
 func TestQueueWorkWithoutItsExecutableFailsNoItem(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -409,6 +423,8 @@ func TestQueueWorkWithoutItsExecutableFailsNoItem(t *testing.T) {
 	}
 }
 
+// If their program is missing or cannot be executed, queue take and queue work exit with 126 or 127 before they write
+// anything to the cluster.
 func TestAProgramThatCannotStartClaimsNothing(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -420,12 +436,15 @@ func TestAProgramThatCannotStartClaimsNothing(t *testing.T) {
 	for program, want := range map[string]int{"./missing": 127, "./program": 126, "./bare": 126, "./crlf": 127, "./misspelt": 127} {
 		for _, subcommand := range []string{"take", "work"} {
 			if status, out := e.run("holt queue " + subcommand + " /jobs --wait 0s -- " + program); status != want || e.server.State().Zxid != before {
-				t.Fatalf("%s %s: got status %d and %q, want %d and no write", subcommand, program, status, out, want)
+				t.Fatalf("queue %s -- %s: got status %d, %q and zxid %d, want %d and the unchanged zxid %d",
+					subcommand, program, status, out, e.server.State().Zxid, want, before)
 			}
 		}
 	}
 }
 
+// queue status counts the items of a long queue and lists the running one, within a limited number of pages. If it
+// stops early, it says how many items it has not examined or listed.
 func TestQueueStatusCountsALongQueueOrSaysWhatItOmits(t *testing.T) {
 	tier.Slow(t)
 	for _, c := range []struct {

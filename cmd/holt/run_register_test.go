@@ -34,6 +34,8 @@ func (e *scriptEnv) setReachable(reachable bool) {
 	e.server.CloseClientConnections()
 }
 
+// holt register takes over the znode that a killed holt register left at the same path, and creates its znode again if
+// that is deleted.
 func TestRegisterReplacesACrashedInstanceAndADeletedZnode(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -55,7 +57,7 @@ func TestRegisterDoesNotReplaceAPersistentZnode(t *testing.T) {
 	for _, flag := range []string{"", "--keep-running"} {
 		status, out := e.run("holt register /config " + flag + " -- echo ran")
 		if status != cli.ExitNotRun || !strings.Contains(out, "(node_exists)") || dataAt(e.server, "/config") != "precious" {
-			t.Errorf("with %q: exit status %d, output %q; want 125, node_exists and unchanged data", flag, status, out)
+			t.Errorf("with %q: exit status %d, output %q, data %q; want 125, node_exists and unchanged data", flag, status, out, dataAt(e.server, "/config"))
 		}
 	}
 }
@@ -77,6 +79,8 @@ func (e *scriptEnv) rejectNextKeepalive() *atomic.Pointer[string] {
 	return &lost
 }
 
+// If another instance is registered at the path and its znode is unreadable, register exits with status 125 and says
+// that replacing the znode needs the read permission.
 func TestRegisterNamesTheReadPermissionThatAReplacementNeeds(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -150,6 +154,8 @@ func TestRegisterReplacesTheZnodeOfItsLostSessionWithoutReadPermission(t *testin
 	})
 }
 
+// After a second holt register has taken over the path, neither a failed health check nor the exit of the first changes
+// the znode.
 func TestAStoppingRegisterKeepsTheZnodeOfItsSuccessor(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -163,7 +169,7 @@ func TestAStoppingRegisterKeepsTheZnodeOfItsSuccessor(t *testing.T) {
 	old.Signal(syscall.SIGTERM)
 	old.Exit()
 	if now := e.server.State().Tree.Get(znode.MustPath("/web/a")); now == nil || now.Data() != "new" || now.Stat() != created.Stat() {
-		t.Error("the successor's znode was deleted or replaced")
+		t.Errorf("after the first instance stopped, /web/a = %+v, want the second instance's unchanged znode %+v", now, created)
 	}
 }
 
@@ -181,6 +187,7 @@ func TestRegisterDeregistersOnlyAfterEnoughConsecutiveFailedChecks(t *testing.T)
 	e.awaitData("/web/a", "(none)")
 }
 
+// A process that the --check command of holt register has started dies when holt is killed with SIGKILL.
 func TestHealthCheckDoesNotOutliveHolt(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `until [ -s check.pid ]; do sleep 0.05; done; echo "check $(cat check.pid)"; exec sleep 300`)
@@ -190,6 +197,8 @@ func TestHealthCheckDoesNotOutliveHolt(t *testing.T) {
 	awaitDeath(t, pid)
 }
 
+// When an outage outlasts the session timeout, holt register exits with ExitLost. With --keep-running, its program
+// keeps running, or even starts during the outage, and is registered when the cluster is reachable again.
 func TestARegisteredServerSurvivesAnOutageOnlyWithKeepRunning(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -217,6 +226,8 @@ func TestARegisteredServerSurvivesAnOutageOnlyWithKeepRunning(t *testing.T) {
 	}
 }
 
+// If --check fails from the start, register says why it is not registering yet, without waiting for --check-failures.
+// It registers, and says so, once the check succeeds.
 func TestRegisterReportsACheckThatHasNeverSucceeded(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -236,7 +247,8 @@ func TestServerThatHasExitedIsDeregisteredAtOnce(t *testing.T) {
 		e := newScriptEnv(t, server)
 		status, out := e.run("holt register /x " + flags + " -- sh program")
 		if status != 3 || !strings.Contains(out, "deregistered") || dataAt(e.server, "/written") != "x" {
-			t.Errorf("with the flags %q: got status %d and %q, want 3 and a helper that outlives the znode", flags, status, out)
+			t.Errorf("with the flags %q: got status %d, output %q and /written = %q, want 3, deregistered and x",
+				flags, status, out, dataAt(e.server, "/written"))
 		}
 	}
 }

@@ -36,6 +36,8 @@ func buildWithPortableSupervisor(t *testing.T) string {
 	return dir
 }
 
+// holt is built with the process supervisor that systems other than Linux use. With it, each subcommand that runs a
+// program must pass terminalScenarios, which cover prompts, pipelines, Ctrl-C, Ctrl-Z and a closed terminal.
 func TestThePortableSupervisorPassesTheTerminalScenarios(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

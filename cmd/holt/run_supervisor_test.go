@@ -198,7 +198,8 @@ func runConcurrently(t *testing.T, test func(*testing.T, supervisingCommand)) {
 	running.Wait()
 }
 
-// The guardian starts while the lock is held, so it must not initialize the whole program a second time.
+// The guardian, a second holt process that supervises the program, does not initialize net/http. It starts while the
+// lock is held, so it must start quickly.
 func TestGuardianSkipsUnusedPackages(t *testing.T) {
 	t.Parallel()
 	_, trace := newScriptEnv(t, "").run("env GODEBUG=inittrace=1 holt lock /x -- true")
@@ -209,7 +210,9 @@ func TestGuardianSkipsUnusedPackages(t *testing.T) {
 	}
 }
 
-// Every subcommand that runs a program supervises it in the same way.
+// Each of supervisingCommands passes the same scenarios: SIGTERM lets the program clean up, nested holt commands
+// inherit the login and variables, and prompts, Ctrl-C and Ctrl-Z work on a terminal. On Linux, no process survives
+// kill -9 of holt or of its supervising process.
 func TestAllSubcommandsSuperviseProgramsAlike(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -283,7 +286,7 @@ func testNestedEnvironment(t *testing.T, c supervisingCommand) {
 	p := e.start("env -u HOLT_ENDPOINTS " + fmt.Sprintf(c.line, loginAsBob+" --endpoints "+e.server.URL))
 	p.Await(`\(finished\)`)
 	if !strings.Contains(p.Output(), "classified (finished)") {
-		t.Error("the innermost command did not run as bob")
+		t.Errorf("the nested commands printed %q, want \"classified\", which only bob can read", p.Output())
 	}
 	for _, name := range c.variables {
 		if !regexp.MustCompile(`(?m)^` + name + `=.`).MatchString(p.Output()) {
@@ -316,7 +319,7 @@ func testCtrlCAbortsScript(t *testing.T, c supervisingCommand) {
 	}
 	awaitDeath(t, pid)
 	if n := e.server.State().Tree.Get(znode.MustPath("/x")); n != nil && (n.NumChildren() > 0 && c.name != "barrier together" || n.Owner() != 0) {
-		t.Error("holt exited without releasing /x")
+		t.Errorf("after holt exited, /x has %d children and the owner %v, want it released", n.NumChildren(), n.Owner())
 	}
 }
 
@@ -420,7 +423,8 @@ func testSuspendAndResume(t *testing.T, c supervisingCommand) {
 	term.Await("program read again")
 }
 
-// Ctrl-C also aborts a script while holt is still waiting.
+// If Ctrl-C is typed while holt waits for a lock, an election, a queue item, a barrier or a change, the calling script
+// dies from SIGINT.
 func TestCtrlCWhileWaitingAbortsTheScript(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
@@ -459,8 +463,8 @@ func TestTypedPasswordReachesNestedCommands(t *testing.T) {
 	term.Await("classified")
 }
 
-// The reload signal reaches the service, whatever surrounds it. The shell, the other commands of a pipeline and the
-// service's workers would all die from it.
+// After each change, watch --signal signals only the process that handles the signal. A wrapping shell, the other
+// commands of a pipeline and that process's children would die from it.
 func TestWatchSignalReachesOnlyTheService(t *testing.T) {
 	if !onLinux {
 		t.Skip("other systems signal the whole process group")
@@ -518,7 +522,7 @@ func TestWatchKeepsBackgroundProcessesUntilItExits(t *testing.T) {
 	}
 }
 
-// Closing the terminal does not affect a command that was started with nohup.
+// If holt lock is started with nohup on a terminal, its program survives a SIGHUP to its process group.
 func TestNohupProtectsTheProgramAtATerminal(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `echo started; kill -HUP 0; echo survived`)

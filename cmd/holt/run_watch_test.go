@@ -129,7 +129,7 @@ func TestWatchSinceAndOnce(t *testing.T) {
 			put(s, "/app/new", "n")
 			put(s, "/app/new", "m")
 			if exit, out, err := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitDone || out != want || err != "" {
-				t.Errorf("exit status %d, output %q, stderr %q; want %q", exit, out, err, want)
+				t.Errorf("exit status %d, output %q, stderr %q; want 0, %q and no message", exit, out, err, want)
 			}
 		})
 	}
@@ -221,7 +221,7 @@ func TestWatchExecOnce(t *testing.T) {
 		put(s, "/app", data)
 		exit, out, err := holt(t.Context(), "", "watch", "/app", "--since", "3", "--once", "--data", "--exec", `printf %s "${HOLT_DATA-none}"`)
 		if exit != cli.ExitDone || out != want || err != "" {
-			t.Errorf("exit status %d, output %.20q, stderr %q; want %q", exit, out, err, want)
+			t.Errorf("with the data %.20q: exit status %d, output %.20q, stderr %q; want 0, %q and no message", data, exit, out, err, want)
 		}
 		if exit, _, err := holt(t.Context(), "", "watch", "/app", "--since", "3", "--once", "--exec", "exit 3"); exit != cli.ExitFailed || !strings.Contains(err, "exit status 3") {
 			t.Errorf("with a failing command: exit status %d, stderr %q; want 1 and the command's status", exit, err)
@@ -240,6 +240,8 @@ func TestWatchExecInterrupted(t *testing.T) {
 	}
 }
 
+// With --data, the program of watch --exec gets the znode's data in HOLT_DATA at its first start under --initial,
+// --restart or --signal, and when a change of the children restarts it.
 func TestWatchPassesTheDataToEveryStart(t *testing.T) {
 	t.Parallel()
 	for _, flags := range []string{"--initial", "--restart --initial", "--signal HUP", "--restart"} {
@@ -254,8 +256,8 @@ func TestWatchPassesTheDataToEveryStart(t *testing.T) {
 	}
 }
 
-// HOLT_DATA holds the current data after a change of the children and after a reset, even if the first read fails. It
-// is unset only after the znode is deleted.
+// HOLT_DATA holds the current data after a change of the children, and after the reset event that a restored backup
+// causes, even if the first read fails. It is unset only after the znode is deleted.
 func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
 	s := serve(t)
 	backup := s.State()
@@ -300,6 +302,8 @@ func TestCtrlCOnAWatchingSubcommandAbortsAScriptOrExitsWithZero(t *testing.T) {
 	}
 }
 
+// A restored backup resets a watch. watch --exec --once then runs its command for each watched path with the restored
+// data. It continues after a failed run, but exits with status 1.
 func TestWatchExecRunsForEachPathAfterAReset(t *testing.T) {
 	s := serve(t)
 	put(s, "/routes", "old")
@@ -353,6 +357,8 @@ func TestWatchDocumentStartsItsServiceOnlyForUsableDocuments(t *testing.T) {
 	p.Await(`starts: open=\{"a":1\} DocumentChanged=\{"a":2\}`)
 }
 
+// Creating an ephemeral znode and its empty parents in the subtree, as a lock does, makes watch --document print no new
+// version. The parents appear with the next change of a value.
 func TestWatchDocumentDoesNotReportALockAsANewVersion(t *testing.T) {
 	s := serve(t)
 	succeed(t, "set /shop/a 1 --parents")

@@ -8,6 +8,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
+// holt locks lists locks and elections with their holders and waiters, as a table or JSON, and filters them by path,
+// --text or --waiting. Control characters in names and data do not reach the terminal.
 func TestLocksListsHoldersAndWaiters(t *testing.T) {
 	serve(t)
 	run := func(wantExit int, want string, args ...string) string {

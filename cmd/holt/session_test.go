@@ -112,7 +112,7 @@ func TestACommandThatHoldsASessionFailsWhenTheSessionIsKilled(t *testing.T) {
 }
 
 // The command reports its session as expired if no keepalive succeeds for a whole timeout.
-func TestCreateEphemeralWithoutServers(t *testing.T) {
+func TestCreateEphemeralReportsAnExpiredSessionIfKeepalivesKeepFailing(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
 	c := start(t, "create", "--ephemeral", "/app/e", "--session-timeout", "2s", "--json")

@@ -8,6 +8,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
+// session ls and session show name the user who opened a session. --of selects that user's sessions for ls and kill,
+// and must not be empty.
 func TestSessionsAreListedAndKilledByUser(t *testing.T) {
 	_, file := accountServer(t)
 	root, password := " --user root --password-file "+file("root"), file("secret")

@@ -45,7 +45,8 @@ func TestTheShellDoesNotRunALineWithAnUnclosedQuote(t *testing.T) {
 	s := serve(t)
 	exit, _, err := holt(t.Context(), "rm /app/x --tag='0.1\nrm /app/y\n", "shell")
 	if exit != cli.ExitUsage || !strings.Contains(err, "line 1: column 17") || dataAt(s, "/app/x") != "é" || dataAt(s, "/app/y") != "\xff" {
-		t.Errorf("in a script: exit status %d, stderr %q; want 2, the position of the quote and no deletion", exit, err)
+		t.Errorf("in a script: exit status %d, stderr %q, /app/x = %q, /app/y = %q; want 2, the position of the quote and no deletion",
+			exit, err, dataAt(s, "/app/x"), dataAt(s, "/app/y"))
 	}
 
 	typed := []string{"rm /app/x --tag='0.1", "holt", "help rm", "get /app/x"}

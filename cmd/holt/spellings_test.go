@@ -12,7 +12,8 @@ import (
 	"holt/cmd/holt/member"
 )
 
-// The test walks the whole command line, so that it also covers flags that are added later.
+// In every subcommand, each duration flag accepts "1d 12h", each size flag "1.5 MiB", and each zxid flag a hexadecimal
+// number.
 func TestEveryDurationAndSizeFlagAcceptsUnits(t *testing.T) {
 	parser, err := newParser(&commands{}, cli.OSConsole())
 	if err != nil {
@@ -38,7 +39,7 @@ func TestEveryDurationAndSizeFlagAcceptsUnits(t *testing.T) {
 	}
 }
 
-func TestVariablesAcceptUnits(t *testing.T) {
+func TestDurationAndSizeVariablesAcceptUnits(t *testing.T) {
 	t.Setenv("HOLT_SESSION_TIMEOUT_MAX", "0.5d")
 	t.Setenv("HOLT_DISK_RESERVE", "1Gi")
 	cfg, err := member.Load(member.Config{}, noFlag)
@@ -47,7 +48,7 @@ func TestVariablesAcceptUnits(t *testing.T) {
 	}
 }
 
-func TestBothShortFlagsMeanRecursive(t *testing.T) {
+func TestLowercaseAndUppercaseRBothMeanRecursive(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "ls -r /app", out: "/app/x\n/app/y\n"},
 		{args: "ls -lr /app", out: `(?s).*/app/y.*`},
@@ -59,7 +60,7 @@ func TestBothShortFlagsMeanRecursive(t *testing.T) {
 	})
 }
 
-func TestUnknownCommandsGetASuggestion(t *testing.T) {
+func TestUnknownSubcommandsAndFlagsGetASuggestion(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "backup file", exit: cli.ExitUsage, err: "'holt snapshot save'"},
 		{args: "help backup", exit: cli.ExitUsage, err: "'holt snapshot save'"},

@@ -243,7 +243,7 @@ func (row subcommandRow) checkEmptyValues(t *testing.T, subcommand *kong.Node, l
 		}
 	}
 	if err := parseOnly(t, withFlags(line)); err != nil {
-		t.Errorf("with empty variables: %v", err)
+		t.Errorf("with empty variables: %v, want the command line to stay valid", err)
 	}
 	for _, argument := range subcommand.Positional {
 		if !mayBeEmpty(argument) && argument.Parse(kong.Scan(""), argument.Target) == nil {
@@ -273,7 +273,7 @@ func (row subcommandRow) checkSessionAndJSON(t *testing.T, line string) (printed
 	}
 	for values := json.NewDecoder(strings.NewReader(stdout)); values.More(); {
 		if err := values.Decode(new(map[string]any)); err != nil {
-			t.Fatalf("with --json, the output is %q: %v", stdout, err)
+			t.Fatalf("with --json, the output is %q, want only JSON objects: %v", stdout, err)
 		}
 	}
 	return stdout != ""
@@ -355,6 +355,8 @@ func checkInterruptedRequest(t *testing.T, args []string) {
 	holt(ctx, createOp, args...)
 }
 
+// If SIGINT arrives while set, apply or shell reads standard input, holt exits with status 1 and writes nothing, even
+// if the pipe is then closed.
 func TestInterruptedInputIsNotStored(t *testing.T) {
 	s := serve(t)
 	for _, line := range []string{"set /app -", "set /app @/dev/stdin", "apply /app /dev/stdin", "shell"} {
@@ -373,7 +375,7 @@ func TestInterruptedInputIsNotStored(t *testing.T) {
 				w.Close()
 			}
 			if status, _ := p.Exit(); status != cli.ExitFailed || dataAt(s, "/app") != "one" {
-				t.Fatalf("holt %s: got status %d and the data %.20q, want 1 and no change", line, status, dataAt(s, "/app"))
+				t.Fatalf("holt %s (input closed: %t): got status %d and the data %.20q, want 1 and no change", line, producerDies, status, dataAt(s, "/app"))
 			}
 		}
 	}
@@ -399,6 +401,8 @@ func TestSIGTERMEndsTheWaitForACAOrIdentityFileThatIsAPipe(t *testing.T) {
 	}
 }
 
+// If shell or import is interrupted after it has sent a write, while its standard input is still open, it exits with
+// ExitUnknown, because the write may have been applied.
 func TestInterruptedInputDoesNotHideAnUnknownOutcome(t *testing.T) {
 	for line, input := range map[string]string{"shell": "set /app two\nversion", "import /new": `{"path":"/app"}`} {
 		t.Run(line, func(t *testing.T) {
@@ -571,6 +575,8 @@ func TestBarrierSubcommandsFailInsteadOfBlockingWithAZeroWait(t *testing.T) {
 	})
 }
 
+// If the session given with --session is closed while queue take waits, the command fails and leaves the next item
+// unclaimed. A take with a live session then gets that item.
 func TestWaitingTakeLeavesTheItemOnceTheInheritedSessionHasEnded(t *testing.T) {
 	for program, want := range map[string]int{"": cli.ExitRefused, "-- true": cli.ExitNotRun} {
 		t.Run(program, func(t *testing.T) {

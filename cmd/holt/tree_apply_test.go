@@ -29,6 +29,9 @@ import (
 	"holt/tests/tier"
 )
 
+// holt apply prints its plan and writes a YAML document from standard input, in each output format and with or without
+// --prune and --dry-run. An invalid or oversized source is an error. The last cases check related output of export,
+// import and diff.
 func TestApplyWritesADocumentOrReportsAnError(t *testing.T) {
 	const applied = `applied \d changes? at zxid 4\n`
 	large := "a: &a " + strings.Repeat("x", 1<<20)
@@ -73,6 +76,8 @@ func (f writeHook) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// If another client changes a znode in the printed plan before the write, holt apply exits with ExitPrecondition and
+// applies none of the plan.
 func TestApplyChangesNothingAfterAConflict(t *testing.T) {
 	for _, rival := range []string{"set /app/x 2", "set /app/y 2", "rm /app/x", "rm /app/x;create /app/x", "create /app/y/child", "create /app/z"} {
 		t.Run(rival, func(t *testing.T) {
@@ -86,7 +91,8 @@ func TestApplyChangesNothingAfterAConflict(t *testing.T) {
 			con := &cli.Console{In: strings.NewReader("{a: 1, x: 1, z: 1}"), Out: afterPlan, Err: &stderr}
 			status := execute(t.Context(), &commands{}, strings.Fields("apply /app - --prune"), con)
 			if status != cli.ExitPrecondition || dataAt(s, "/app/a") != "(none)" || dataAt(s, "/app/y") == "(none)" {
-				t.Errorf("got status %d (%s), want 4 and no change", status, &stderr)
+				t.Errorf("got status %d (%s), /app/a = %q and /app/y = %q, want 4, no /app/a and /app/y kept",
+					status, &stderr, dataAt(s, "/app/a"), dataAt(s, "/app/y"))
 			}
 		})
 	}
@@ -107,7 +113,7 @@ func TestApplyEnforcesItsDocumentDespiteAWriteAfterThePlan(t *testing.T) {
 		con := &cli.Console{In: strings.NewReader("{a: 1, x: é}"), Out: afterPlan, Err: &stderr}
 		status := execute(t.Context(), &commands{}, strings.Fields("apply /app - "+tt.flags), con)
 		if got := dataAt(s, tt.path); status != 0 || got != tt.want || dataAt(s, "/app/a") != "1" {
-			t.Errorf("%+v: got status %d (%s) and the value %q; want 0, the specified value and /app/a written", tt, status, &stderr, got)
+			t.Errorf("%+v: got status %d (%s), the value %q and /app/a = %q; want 0, %q and 1", tt, status, &stderr, got, dataAt(s, "/app/a"), tt.want)
 		}
 	}
 }
@@ -130,7 +136,8 @@ func TestPruningToleratesALock(t *testing.T) {
 			con := &cli.Console{In: strings.NewReader("x: 1"), Out: afterPlan, Err: &stderr}
 			status := execute(t.Context(), &commands{}, strings.Fields("apply /app - --prune"), con)
 			if status != 0 || dataAt(s, "/app/x") != "1" || dataAt(s, "/app/y") != "(none)" || !strings.Contains(stderr.String(), "skipping the removal") {
-				t.Errorf("got status %d (%s), want 0, /app/x updated, /app/y deleted and a warning about a skipped removal", status, &stderr)
+				t.Errorf("got status %d (%s), /app/x = %q and /app/y = %q, want 0, a warning about a skipped removal, 1 and (none)",
+					status, &stderr, dataAt(s, "/app/x"), dataAt(s, "/app/y"))
 			}
 		})
 	}
@@ -163,13 +170,15 @@ func TestTreeCommandsKeepTypes(t *testing.T) {
 	}
 }
 
+// holt apply compares the document with the current tree even if the member's local state is stale. Without a leader,
+// it fails instead of using that state.
 func TestApplyIsNotMisledByALaggingMember(t *testing.T) {
 	s := serve(t)
 	old := s.State()
 	succeed(t, "set /app/x newer")
 	s.Node.Fail(apitest.Faults{Old: old})
 	if status, out, _ := holt(t.Context(), "x: é", "apply", "/app", "-", "--dry-run"); status != 1 {
-		t.Errorf("got status %d and %q, want a change", status, out)
+		t.Errorf("apply --dry-run: got status %d and %q, want 1 and a planned change", status, out)
 	}
 	// Other commands read a member that is cut off, with a warning. Here, its state would show nothing to do.
 	s.Node.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
@@ -223,7 +232,7 @@ func TestApplyReplacesListsAndFormerValues(t *testing.T) {
 	}
 }
 
-func TestApplyingAnEmptyDirectoryKeepsTheZnodesData(t *testing.T) {
+func TestAnEmptySubdirectoryInTheSourceOfApplyKeepsItsZnodesData(t *testing.T) {
 	s, dir := serve(t), t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "x"), 0o700); err != nil {
 		t.Fatal(err)
@@ -245,6 +254,8 @@ func TestQueuePutContinuesTheNumberingOfItemsFromApply(t *testing.T) {
 	}
 }
 
+// holt apply advises --acl if it would create open znodes below a znode with an ACL. With --acl, new znodes get that
+// ACL, and a warning names existing znodes that stay open.
 func TestApplyWarnsAboutZnodesThatStayUnprotected(t *testing.T) {
 	serve(t)
 	const entries = "world:anyone:crw"
@@ -266,6 +277,8 @@ func TestApplyWarnsAboutZnodesThatStayUnprotected(t *testing.T) {
 	}
 }
 
+// An unreadable znode makes holt apply fail if the document writes to it or --prune would remove it. A document that
+// writes only a sibling is applied.
 func TestApplyIsDeniedOnlyIfItDependsOnAnUnreadableZnode(t *testing.T) {
 	serve(t)
 	succeed(t, "acl set /app/y world:anyone:w")
@@ -299,6 +312,8 @@ func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	mustExit(t, cli.ExitPrecondition, "", undo...)
 }
 
+// If the cluster runs an older release that cannot revert a single transaction, the undo command that holt apply prints
+// uses --to and --unchanged-since.
 func TestApplyPrintsARevertToAZxidForAnOlderCluster(t *testing.T) {
 	s := serve(t)
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
@@ -356,8 +371,10 @@ func runApplication(t *testing.T, s *clienttest.Server, random *rand.Rand) {
 	}
 }
 
-// A release is one run of holt apply. Undoing it must keep the data that an application wrote to the same subtree.
-func TestUndoingRandomReleasesKeepsTheApplicationsData(t *testing.T) {
+// The undo commands that several runs of holt apply printed, run in reverse order, restore the earlier values. They
+// keep the locks, queues and other data that an application wrote to the same subtree. The helpers call one run a
+// release.
+func TestUndoingRandomAppliesKeepsTheApplicationsData(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.SeedRange(t, 5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { undoRandomReleases(t, rand.New(rand.NewPCG(seed, 0))) })
@@ -427,7 +444,7 @@ func startApplication(t *testing.T) (stop func() []string) {
 			} {
 				status, out, stderr := holt(t.Context(), "", strings.Fields(fmt.Sprintf(line, round%4))...)
 				if status != 0 {
-					t.Errorf("%s: got status %d: %s", line, status, stderr)
+					t.Errorf("holt %s: got status %d, want 0: %s", fmt.Sprintf(line, round%4), status, stderr)
 				}
 				created = append(created, strings.Fields(out)...)
 			}
@@ -440,8 +457,9 @@ func startApplication(t *testing.T) (stop func() []string) {
 	}
 }
 
-// A release is one run of holt apply. It can be undone while an application writes to the same subtree.
-func TestReleasesAreUndoneWhileTheApplicationRuns(t *testing.T) {
+// Each undo restores the earlier value, and the application loses none of its znodes. The helpers call one run of holt
+// apply a release.
+func TestAnApplyCanBeUndoneWhileAnApplicationWritesToTheSubtree(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { undoConcurrently(t, rand.New(rand.NewPCG(seed, 0))) })
 	}
@@ -494,6 +512,8 @@ func TestTreeCommandsRecognizeEachOthersFiles(t *testing.T) {
 	}
 }
 
+// For random trees with unusual names and data, applying the YAML export to a new path creates an equal tree, and
+// applying it to the original writes nothing.
 func TestApplyReadsBackRandomExports(t *testing.T) {
 	pieces := append(strings.Fields(`a b no null ~ 010 1.10 << . - --- ... ? : # ' " \ * & ! | > % @ = [ { , é 😀`),
 		" ", " ", "\n", "\n", "\n", "\n", "\r", "\t", "\x00", "\x1a", "\x7f", "\xff", "\u0085", "\u00a0", "\u2028", "\ufeff", "\ufffd", strings.Repeat("k", 1100))
@@ -526,7 +546,7 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 	}
 }
 
-func TestApplyWarnsWhenItDropsATag(t *testing.T) {
+func TestApplyWarnsOnceAboutAnUnsupportedYAMLTagButNotAboutStandardTags(t *testing.T) {
 	const ignored = "the tag is ignored"
 	for name, c := range map[string]struct{ source, warning string }{
 		"mapping":                 {"a: !!com.example.Pool\n  size: 5", ignored},

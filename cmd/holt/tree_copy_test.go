@@ -54,6 +54,8 @@ func beforeTxn(s *clienttest.Server, n int32, f func()) {
 	})
 }
 
+// cp copies a subtree and mv moves it. They fail without a change if the source or the destination's parent is missing,
+// the destination exists, is invalid or lies within the source, or the session has expired.
 func TestCpAndMvTransferASubtreeOrChangeNothing(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "cp /app /apple", at: "/apple/y=\xff"},
@@ -91,6 +93,8 @@ func TestCopyPreservesModesAndACLs(t *testing.T) {
 	expectRun(t, cli.ExitRefused, "(no_auth)", "create /b/new"+eve)
 }
 
+// mv refuses a subtree that contains an ephemeral znode. cp skips that znode with a warning, and refuses it as the
+// source.
 func TestEphemeralsAreNeitherCopiedNorMoved(t *testing.T) {
 	s := serve(t)
 	_, id, _ := holt(t.Context(), "", "session", "open")
@@ -99,7 +103,7 @@ func TestEphemeralsAreNeitherCopiedNorMoved(t *testing.T) {
 	expectRun(t, cli.ExitRefused, "/app/alive is ephemeral", "cp /app/alive /b")
 	expectRun(t, 0, "skipped the ephemeral znode /app/alive", "cp /app /b")
 	if dataAt(s, "/b/x") != "é" || dataAt(s, "/b/alive") != "(none)" {
-		t.Error("the copy does not consist of exactly the persistent znodes")
+		t.Errorf("the copy has /b/x = %q and /b/alive = %q, want é and (none)", dataAt(s, "/b/x"), dataAt(s, "/b/alive"))
 	}
 }
 
@@ -113,7 +117,7 @@ func TestMovePreservesTheCounterForSequentialZnodes(t *testing.T) {
 	expectRun(t, 0, "/b/jobs/j-0000000003\n", "create --sequential /b/jobs/j-")
 }
 
-func TestMoveNeverLosesAConcurrentWrite(t *testing.T) {
+func TestMvFailsAndMovesNothingIfTheSourceChangesBeforeItsTransaction(t *testing.T) {
 	x := znode.MustPath("/app/x")
 	for name, ops := range map[string][]znode.Op{
 		"set":       {znode.SetOp(x, "new")},
@@ -126,7 +130,7 @@ func TestMoveNeverLosesAConcurrentWrite(t *testing.T) {
 			beforeTxn(s, 1, func() { s.Apply(ops...) })
 			expectRun(t, cli.ExitPrecondition, "nothing was moved", "mv /app /b")
 			if dataAt(s, "/app/y") != "\xff" || dataAt(s, "/b") != "(none)" {
-				t.Error("the move was partly applied")
+				t.Errorf("after the failed move, /app/y = %q and /b = %q, want the source intact and no /b", dataAt(s, "/app/y"), dataAt(s, "/b"))
 			}
 		})
 	}
@@ -156,6 +160,8 @@ func TestCopyIsAtomicUpToTheLimitsOfATransaction(t *testing.T) {
 	expectRun(t, 0, `"atomic":false`, "cp /escaped /f --json")
 }
 
+// If a move that needs several transactions fails partway, the error says how many znodes were copied or deleted. A
+// concurrent write to the source is kept.
 func TestAFailedLargeMoveReportsItsState(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -177,7 +183,7 @@ func TestAFailedLargeMoveReportsItsState(t *testing.T) {
 			})
 			expectRun(t, c.status, c.want, "mv /big /b --timeout 1s")
 			if got := dataAt(s, "/big/n0000"); got != "new" {
-				t.Errorf("the concurrent write was lost: the znode contains %q", got)
+				t.Errorf("the concurrent write was lost: the znode contains %q, want \"new\"", got)
 			}
 		})
 	}

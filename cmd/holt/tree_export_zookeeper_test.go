@@ -68,7 +68,7 @@ func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
 			}
 			_, report = mustExit(t, cli.ExitDone, backup, "export", "--from-snapshot", "-", "--to-zookeeper", t.TempDir(), "--force")
 			if !strings.Contains(report, c.listed) || !strings.HasPrefix(report, "wrote ") {
-				t.Errorf("the forced export lacks %q:\n%s", c.listed, report)
+				t.Errorf("the forced export printed\n%s\nwant a report that starts with \"wrote\" and contains %q", report, c.listed)
 			}
 		})
 	}
@@ -131,7 +131,7 @@ func TestDiffRejectsBadZookeeperArguments(t *testing.T) {
 	} {
 		_, message := mustExit(t, cli.ExitUsage, "", strings.Fields("diff "+args)...)
 		if !strings.Contains(message, want) || strings.Contains(message, "hunter2") {
-			t.Errorf("holt diff %s printed %q, want %q", args, message, want)
+			t.Errorf("holt diff %s printed %q, want %q and no password", args, message, want)
 		}
 	}
 }

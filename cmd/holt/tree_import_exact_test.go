@@ -11,6 +11,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// import --exact replaces the tree and the sessions with those of a ZooKeeper data directory. It changes nothing in a
+// dry run, with invalid flags, without --replace for a nonempty tree, or without --allow-missing for a znode that holt
+// cannot store.
 func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 	s := serve(t)
 	dir := filepath.Join("testdata", "zookeeper-exact") // /holt, 30 other znodes and the ephemeral /lock
@@ -41,7 +44,7 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 	mustExit(t, cli.ExitUsage, "", "import", "/app", "--exact", "--from-zookeeper", dir)
 	mustExit(t, cli.ExitUsage, "", "import", "/", "--exact")
 	if s.State().Zxid != before {
-		t.Fatal("a blocked import or a dry run changed the cluster")
+		t.Fatalf("after the blocked imports and dry runs, the zxid is %d, want it unchanged at %d", s.State().Zxid, before)
 	}
 
 	out := exact(cli.ExitDone, "--replace", "--allow-missing", "--json")
@@ -51,11 +54,11 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 		t.Errorf("the import printed %s, want the zxid, 1 session, 1 ephemeral and a warning about the port", out)
 	}
 	if lock := state.Tree.Get(znode.MustPath("/lock")); dataAt(s, "/app") != "(none)" || lock == nil || state.Sessions.Get(lock.Owner()) == nil {
-		t.Error("the import did not replace the tree and the sessions")
+		t.Errorf("after the import, /app = %q and /lock = %+v, want no /app, and /lock owned by a live session", dataAt(s, "/app"), lock)
 	}
 }
 
-func TestADryRunFromZooKeeperPrintsOnlyASample(t *testing.T) {
+func TestADryRunFromZooKeeperListsTwentyZnodesAsTextAndAllAsJSON(t *testing.T) {
 	serve(t)
 	args := []string{"import", "/new", "--from-zookeeper", filepath.Join("testdata", "zookeeper-exact"), "--dry-run"}
 	if out, _ := mustExit(t, cli.ExitDone, "", args...); strings.Count(out, "+ /new") != 20 || !strings.Contains(out, "and 12 more") {

@@ -54,11 +54,13 @@ func TestDocumentedCommandsImportTheExportsOfOtherTools(t *testing.T) {
 	t.Run("two keys that are one path", func(t *testing.T) {
 		s := serve(t)
 		if output := runDocumentedCommand(t, "consul", `[{"key":"a","value":"MQ=="},{"key":"/a","value":"Mg=="}]`); !strings.Contains(output, "two keys are one path") || dataAt(s, "/consul") != "(none)" {
-			t.Errorf("the command printed %q, want an error about the colliding keys and no import", output)
+			t.Errorf("the command printed %q and left /consul = %q, want an error about the colliding keys and no import", output, dataAt(s, "/consul"))
 		}
 	})
 }
 
+// holt import and its dry run reject an export of etcd or Consul, and name the guide that converts it. They suggest
+// holt apply only for other JSON, and mention UTF-16 for empty input.
 func TestImportAdvisesToConvertAForeignExport(t *testing.T) {
 	serve(t)
 	const consul = "[\r\n\t{\r\n\t\t\"key\": \"a\", \"flags\": 0, \"value\": \"MQ==\"}]"

@@ -49,7 +49,7 @@ func mustExit(t *testing.T, exit int, in string, args ...string) (out, err strin
 	return out, err
 }
 
-func TestImportNamesApplyForYAML(t *testing.T) {
+func TestImportRejectsYAMLAndSuggestsHoltApply(t *testing.T) {
 	runCommandCases(t, []commandCase{{args: "import /new", in: "host: db1\n", exit: cli.ExitUsage, err: "holt apply", at: "/new=(none)"}})
 }
 
@@ -99,11 +99,11 @@ func TestExportCanBePipedIntoImport(t *testing.T) {
 	out, _ := mustExit(t, cli.ExitDone, lines, "import", "/", "--dry-run")
 	want := "= /app (data)\n+ /app/box\n+ /app/ttl\n+ /app/x/n-0000000000\n3 created, 0 updated, 3 unchanged, 1 kept, 1 skipped\n"
 	if out != want {
-		t.Errorf("printed %q, want %q", out, want)
+		t.Errorf("import --dry-run printed %q, want %q", out, want)
 	}
 	out, _ = mustExit(t, cli.ExitDone, lines, "import", "/", "--dry-run", "--replace")
 	if want = strings.NewReplacer("=", "~", "0 updated", "1 updated", "1 kept", "0 kept").Replace(want); out != want {
-		t.Errorf("printed %q, want %q", out, want)
+		t.Errorf("import --dry-run --replace printed %q, want %q", out, want)
 	}
 	if got := dataAt(to, "/app/box"); got != "(none)" {
 		t.Error("the dry run created /app/box")
@@ -177,7 +177,7 @@ func TestExportImportAndDiffHandleBadInput(t *testing.T) {
 			t.Errorf("stderr %q, want the progress, the number of the invalid line and advice", stderr)
 		}
 		if dataAt(s, "/new") != "one" {
-			t.Error("the line before the invalid one was not imported")
+			t.Errorf("after the failed import, /new = %q, want \"one\" from the valid first line", dataAt(s, "/new"))
 		}
 	})
 }
@@ -303,6 +303,6 @@ func TestImportResumesAfterABrokenConnection(t *testing.T) {
 	s.Before(nil)
 	out, _ = mustExit(t, cli.ExitDone, lines.String(), "import", "/other")
 	if !strings.Contains(out, " 0 updated") || dataAt(s, "/other/01999") != "1999" {
-		t.Errorf("the repeated import printed %q, want no updates and all znodes imported", out)
+		t.Errorf("the repeated import printed %q and left /other/01999 = %q, want 0 updated and 1999", out, dataAt(s, "/other/01999"))
 	}
 }

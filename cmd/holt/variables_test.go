@@ -8,6 +8,8 @@ import (
 	"holt/cmd/holt/setting"
 )
 
+// An environment variable that resembles one of holt's is rejected with a suggestion, before any request is sent. Empty
+// and unrelated variables, such as those that Kubernetes sets, are ignored, and holt version checks none.
 func TestMisspeltVariablesAreRejectedAndUnrelatedOnesIgnored(t *testing.T) {
 	for name, meant := range map[string]string{
 		"HOLT_ENDPOINT": "HOLT_ENDPOINTS", "HOLT_ENPDOINTS": "HOLT_ENDPOINTS", "HOLT_DATADIR": "HOLT_DATA_DIR", "HOLT_DIR": "HOLT_DATA_DIR",

@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+// The version is the module's tag, or else the release constant. It is followed by the commit if the build information
+// has one, and by .dirty for a modified checkout.
 func TestVersionNamesTheReleaseAndTheKnownCommit(t *testing.T) {
 	const commit = "0123456789abcdef0123456789abcdef01234567"
 	for _, tt := range []struct {
@@ -33,7 +35,7 @@ func TestVersionNamesTheReleaseAndTheKnownCommit(t *testing.T) {
 	}
 }
 
-func TestAllFilesDeclareTheReleaseOfPackageJSON(t *testing.T) {
+func TestTheBinaryClientsChartAndDocsDeclareTheVersionOfPackageJSON(t *testing.T) {
 	read := func(name string) []byte {
 		b, err := os.ReadFile(filepath.Join("../..", name))
 		if err != nil {

@@ -18,6 +18,8 @@ import (
 	"holt/tests/tier"
 )
 
+// holt pipeline prints a result for each nonblank line, continues after a rejected line, and exits with the status of
+// the first rejection. Invalid idempotency flags are usage errors.
 func TestPipelineSubcommandReportsResultsAndErrors(t *testing.T) {
 	for _, tt := range []struct {
 		name, in, args string
@@ -50,13 +52,13 @@ func TestPipelineSubcommandReportsResultsAndErrors(t *testing.T) {
 	}
 }
 
-func TestPipelineWithTheSameKeyIsAppliedOnce(t *testing.T) {
+func TestAPipelineRepeatedWithTheSameIdempotencyKeyIsAppliedOnce(t *testing.T) {
 	s := serve(t)
 	in := strings.Repeat(`{"op":"create","path":"/app/n-","mode":"persistent_sequential"}`+"\n", 50)
 	for i := range 2 {
 		exit, out, _ := holt(t.Context(), in, "pipeline", "--idempotency-key", "load")
 		if n := strings.Count(out, `"replayed":true`); exit != cli.ExitDone || strings.Count(out, `"code":"ok"`) != 50 || n != 50*i {
-			t.Errorf("exit status %d, %d of 50 replayed; want 0 and 50 successes, %d of them replayed", exit, n, 50*i)
+			t.Errorf("run %d: exit status %d, %d successes, %d replayed; want 0, 50 and %d", i+1, exit, strings.Count(out, `"code":"ok"`), n, 50*i)
 		}
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/app")).NumChildren(); n != 52 {
@@ -97,7 +99,7 @@ func TestPipelineRetriesABrokenConnectionAndReportsATimeout(t *testing.T) {
 		}
 	})
 	if exit, out, err := holt(t.Context(), `{"op":"create","path":"/p"}`, "pipeline"); exit != cli.ExitDone || !broken.Load() {
-		t.Errorf("exit status %d, output %s %s; want 0 after one broken connection", exit, out, err)
+		t.Errorf("exit status %d, output %s %s, connection broken: %t; want 0 after one broken connection", exit, out, err, broken.Load())
 	}
 	s.Before(nil)
 	s.Node.Fail(apitest.Faults{Hold: true})
@@ -132,6 +134,8 @@ func TestPipelineCanBeRepeatedWithItsGeneratedKey(t *testing.T) {
 	}
 }
 
+// If no result arrives within --timeout and the member's /readyz reports no_leader, holt pipeline exits with
+// ExitUnknown and names no_leader.
 func TestAStalledPipelineNamesTheCause(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)

@@ -71,13 +71,13 @@ func openSessionID(t *testing.T) string {
 	t.Helper()
 	exit, id, err := holt(t.Context(), "", "session", "open")
 	if exit != cli.ExitDone {
-		t.Fatalf("exit status %d, stderr %q; want 0", exit, err)
+		t.Fatalf("holt session open: exit status %d, stderr %q; want 0", exit, err)
 	}
 	return strings.TrimSpace(id)
 }
 
-// A write with an unknown outcome exits with status 5 and prints its idempotency key. A repeat with that key returns the
-// original result without applying the write again.
+// A write with an unknown outcome exits with status 5 and prints its idempotency key. A repeat with that key returns
+// the original result without applying the write again. A different write with that key is refused.
 func TestAnUnknownOutcomeIsResolvedWithItsIdempotencyKey(t *testing.T) {
 	tier.Slow(t)
 	for _, c := range []struct{ args, out string }{
@@ -133,7 +133,7 @@ func TestSessionOpenedUnderAKey(t *testing.T) {
 		t.Errorf("exit status %d, %q after %q, stderr %q; want 0 and the same ID twice", exit, id, first, err)
 	}
 	if exit, _, err := holt(t.Context(), "", "session", "close", strings.TrimSpace(first)); exit != cli.ExitDone {
-		t.Fatalf("exit status %d, stderr %q; want 0", exit, err)
+		t.Fatalf("holt session close: exit status %d, stderr %q; want 0", exit, err)
 	}
 	if exit, id, err := open(); exit != cli.ExitRefused || id != "" || !strings.Contains(err, "(session_expired)") {
 		t.Errorf("reopening a closed session: exit status %d, stdout %q, stderr %q; want 7 and session_expired", exit, id, err)
@@ -202,10 +202,10 @@ func TestTxnLimitsItsReadsIfItWritesWithAKey(t *testing.T) {
 		t.Errorf("exit status %d, stderr %q; want 7, too_large and advice to use --keyless", exit, err)
 	}
 	if exit, out, err := holt(t.Context(), ops, "txn", "--keyless"); exit != cli.ExitDone || len(out) < 100_000 {
-		t.Errorf("without a key: exit status %d, stderr %q; want 0 and all the data", exit, err)
+		t.Errorf("without a key: exit status %d, %d bytes, stderr %q; want 0 and at least 100000 bytes", exit, len(out), err)
 	}
 	if exit, out, err := holt(t.Context(), `[{"op":"get","path":"/app"}]`, "txn"); exit != cli.ExitDone || len(out) < 100_000 {
-		t.Errorf("reads alone: exit status %d, stderr %q; want 0 and all the data", exit, err)
+		t.Errorf("reads alone: exit status %d, %d bytes, stderr %q; want 0 and at least 100000 bytes", exit, len(out), err)
 	}
 }
 
@@ -245,10 +245,11 @@ func TestRmNeedsBatchForALargeSubtree(t *testing.T) {
 			Deleted, Transactions int64
 		}
 		if jerr := json.Unmarshal([]byte(out), &summary); jerr != nil || exit != cli.ExitDone || summary.Deleted != n || summary.Zxid != uint64(s.State().Zxid) {
-			t.Errorf("%+v: exit status %d, stdout %q, stderr %q; want %d deleted", c, exit, out, err, n)
+			t.Errorf("%+v: exit status %d, stdout %q, stderr %q; want 0 and %d deleted at zxid %d", c, exit, out, err, n, s.State().Zxid)
 		}
 		if summary.Transactions > 60 || dataAt(s, "/big") != "(none)" || dataAt(s, "/app/x") != "é" {
-			t.Errorf("%+v: %d transactions, %q at /big; want at most 60 transactions, and only /big deleted", c, summary.Transactions, dataAt(s, "/big"))
+			t.Errorf("%+v: %d transactions, /big = %q, /app/x = %q; want at most 60 transactions, and only /big deleted",
+				c, summary.Transactions, dataAt(s, "/big"), dataAt(s, "/app/x"))
 		}
 	}
 }
@@ -310,7 +311,7 @@ func TestAFailedRmBatchReportsItsProgress(t *testing.T) {
 		t.Errorf("exit status %d, stderr %q; want 6, the number of deleted znodes and no_leader", exit, err)
 	}
 	if dataAt(s, "/big") == "(none)" || bytes.Contains([]byte(err), []byte(" 0 znodes")) {
-		t.Error("rm deleted all of /big or none of it, want a partial deletion")
+		t.Errorf("rm printed %q and left /big = %q, want some but not all of its znodes deleted", err, dataAt(s, "/big"))
 	}
 }
 
@@ -353,7 +354,7 @@ func TestPutOpReportsTheOptionsThatItIgnores(t *testing.T) {
 			for range 2 { // The second result is a replay.
 				exit, out, message := holt(t.Context(), input, form.subcommand, "--json", fmt.Sprint("--idempotency-key=", i))
 				if got := regexp.MustCompile(`"\w+_applied[^}]*`).FindString(out); exit != cli.ExitDone || got != c.want {
-					t.Errorf("%s printed %q and %q, want the fields %q", input, out, message, c.want)
+					t.Errorf("holt %s with %s exited with %d and printed %q and %q, want 0 and the fields %q", form.subcommand, input, exit, out, message, c.want)
 				}
 			}
 		}
@@ -458,7 +459,7 @@ func TestRmBatchFinishesWhileOtherClientsChangeTheSubtree(t *testing.T) {
 			})
 			_, stderr := mustExit(t, cli.ExitDone, "", "rm", "-r", "--batch", "/jobs", "--timeout=2m")
 			if dataAt(s, "/jobs") != "(none)" {
-				t.Error("/jobs still exists")
+				t.Error("/jobs still exists after a successful rm -r --batch")
 			}
 			if !strings.Contains(stderr, c.warning) {
 				t.Errorf("standard error = %q, want it to contain %q", stderr, c.warning)

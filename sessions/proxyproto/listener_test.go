@@ -84,6 +84,8 @@ func (f *fixture) wantAccepted(remote, input string) {
 	}
 }
 
+// A trusted proxy's PROXY header is removed from the input without delay, even if it arrives byte by byte. Its client
+// address becomes the remote address. Without a header or a client address, the proxy's address stays.
 func TestAHeaderNamesTheClientAndIsRemoved(t *testing.T) {
 	withListener(t, func(f *fixture) {
 		start := time.Now()
@@ -138,6 +140,8 @@ func TestAnInvalidHeaderClosesOnlyItsConnection(t *testing.T) {
 	})
 }
 
+// If more than MaxPending connections from a proxy have sent nothing, the oldest is closed. A connection with a header
+// is accepted without waiting for the others to time out, and Close closes those that still wait.
 func TestSilentConnectionsAreBoundedAndDelayNoOther(t *testing.T) {
 	withListener(t, func(f *fixture) {
 		start, oldest := time.Now(), f.dial(proxyHost)
@@ -157,6 +161,7 @@ func TestSilentConnectionsAreBoundedAndDelayNoOther(t *testing.T) {
 	})
 }
 
+// A connection from a proxy that sends nothing within HeaderTimeout is accepted with the proxy's own address.
 func TestAnIdleConnectionIsTreatedAsDirect(t *testing.T) {
 	withListener(t, func(f *fixture) {
 		conn := f.dial(proxyHost)

@@ -18,7 +18,8 @@ func applyEncoded(t *testing.T, m *znode.Machine, txn *znode.Txn) *znode.Result 
 	return m.Apply(&c.Txns[0])
 }
 
-// A failed check of another session must not set SessionOver. A replay with an idempotency key gives the same result.
+// Result.SessionOver is true only if the session that sent the transaction has ended. A failed check of another session
+// must not set SessionOver. A replay with an idempotency key gives the same result.
 func TestSessionOverRefersOnlyToTheTransactionsOwnSession(t *testing.T) {
 	m := znode.NewMachine()
 	m.Advance(1000, 1)

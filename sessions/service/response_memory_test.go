@@ -7,6 +7,8 @@ import (
 	"holt/sessions/service"
 )
 
+// Reserve raises the reservation to a total, and Add raises it by an amount. Both take only the missing bytes from the
+// pool, and none for a tiny response. An Add that the pool rejects leaves the reservation unchanged.
 func TestResponseMemoryReservesOnlyTheBytesThatItDoesNotYetHold(t *testing.T) {
 	const size = 1 << 20
 	var m service.ResponseMemory

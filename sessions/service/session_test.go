@@ -12,7 +12,7 @@ func TestASealedSessionIDCanBeUnsealedOnlyWithItsKey(t *testing.T) {
 		t.Error("two seals of one ID are equal")
 	}
 	if unseal("key", one) != id || unseal("key", two) != id {
-		t.Error("the key does not open its seal")
+		t.Errorf("unseal() with the right key = %x and %x, want %x for both seals", unseal("key", one), unseal("key", two), id)
 	}
 	if unseal("kez", one) == id {
 		t.Error("another key opens the seal")

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// Slow readers keep old states of the tree in memory. When those states exceed the memory budget, only the reader that
+// has gone longest without renewing its Hold is evicted.
 func TestOnlyTheReaderThatHasStalledLongestIsCutOff(t *testing.T) {
 	const stateBytes = 1 << 30
 	var set holdSet
@@ -17,11 +19,11 @@ func TestOnlyTheReaderThatHasStalledLongestIsCutOff(t *testing.T) {
 	}
 	for range maxOldStates + 1 {
 		if evicted := add(); len(evicted) > 0 {
-			t.Fatal("a reader was cut off within the budget")
+			t.Fatalf("adding reader %d evicted %d readers, want none within the budget", len(holds), len(evicted))
 		}
 	}
 	holds[0].Renew()
 	if evicted := add(); len(evicted) != 1 || evicted[0] != holds[1] || !slices.Contains(set.holds, holds[len(holds)-1]) {
-		t.Errorf("of the readers %v, %v were cut off, want only the second", holds, evicted)
+		t.Errorf("of the readers %v, %v were evicted and %v remain, want only the second evicted", holds, evicted, set.holds)
 	}
 }

@@ -71,6 +71,8 @@ users:
 	}
 }
 
+// Parse rejects each mistake in an access file with an error that starts with its line number. An empty file is
+// reported as empty.
 func TestErrorsNameTheLine(t *testing.T) {
 	for _, tt := range []struct{ old, replacement, want string }{
 		{"policies:", "polices:", `line 6: unknown section "polices"`},
@@ -122,7 +124,7 @@ func FuzzParse(f *testing.F) {
 		want := yamlOf(t, rules)
 		for _, exported := range []string{want, inJSON.String()} {
 			if got := yamlOf(t, mustParse(t, exported)); got != want {
-				t.Errorf("the export\n%s\nis read as\n%s", exported, got)
+				t.Errorf("the export\n%s\nis read as\n%s\nwant\n%s", exported, got, want)
 			}
 		}
 	})
@@ -136,6 +138,8 @@ func TestAPolicyStringWithSeveralACLEntriesIsSplit(t *testing.T) {
 	}
 }
 
+// A group name with commas, spaces, colons or quotes stays one unchanged ACL entry when its policy is written as YAML
+// and parsed again.
 func TestAnExportKeepsNamesThatLookLikeLists(t *testing.T) {
 	for _, name := range []string{"sso:a,b", "sso:x:r user:eve", "sso:Sales, user", `sso:x":r,user:"eve`, `sso:"a":b`, `sso:a,b:\`} {
 		rules := mustParse(t, "policies:\n  /pay: 'user:ann:r,group:"+strconv.Quote(name)+":r,user:bob:r'")

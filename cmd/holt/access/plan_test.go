@@ -24,6 +24,9 @@ func planText(t *testing.T, file, cluster string, o Options) (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
+// NewPlan lists only real differences between an access file and the cluster, and removes rules only with Prune. A
+// digest whose hash is written as x must match one in the cluster. A file that defines the superuser, or that removes
+// or demotes the caller, is rejected.
 func TestNewPlanListsItsStepsOrRejectsTheFile(t *testing.T) {
 	first, second := acl.DigestOf("bob", "1").String(), acl.DigestOf("bob", "2").String()
 	twoHashes := fmt.Sprintf("policies: {/a: [%q, %q]}", first+":r", second+":cdrwa")
@@ -119,7 +122,7 @@ func TestNoStepGrantsAccessThatIsNeitherOldNorNew(t *testing.T) {
 				cluster.Policies[step.Name] = file.Policies[step.Name]
 			}
 			if extra := without(readable(cluster), allowed); len(extra) > 0 {
-				t.Fatalf("seed %d: after %q of %v, ann can read %v", seed, step, plan.Steps, extra)
+				t.Fatalf("seed %d: after %q of %v, ann can read %v, want only paths that the old or the new rules allow", seed, step, plan.Steps, extra)
 			}
 		}
 		if again, err := NewPlan(file, cluster, Options{Prune: true}); err != nil || len(again.Steps) > 0 {

@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+// Requests are signed with the keys in an AWS profile, or with those that its credential_process prints. An unusable
+// profile gives an error that names the cause and contains no secret.
 func TestAnAWSProfileSuppliesCredentialsOrReportsWhyItCannot(t *testing.T) {
 	const process = `credential_process = "PROGRAM"`
 	for _, tt := range []struct{ profile, script, want string }{

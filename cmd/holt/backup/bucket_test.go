@@ -37,6 +37,8 @@ func openTestBucket(t *testing.T, handler http.HandlerFunc) Store {
 	return store
 }
 
+// Get turns S3's error codes into messages that name the cause: a missing bucket, rejected credentials, denied access
+// or a missing file. Only the last matches fs.ErrNotExist.
 func TestErrorsOfABucketSayWhatToCheck(t *testing.T) {
 	for code, want := range map[string]string{
 		"NoSuchBucket": "the bucket bucket does not exist", "SignatureDoesNotMatch": "rejected the credentials",
@@ -48,11 +50,14 @@ func TestErrorsOfABucketSayWhatToCheck(t *testing.T) {
 		})
 		_, err := store.Get(t.Context(), "name")
 		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, fs.ErrNotExist) != (code == "NoSuchKey") {
-			t.Errorf("%s: Get() = %v, want an error that contains %q", code, err, want)
+			t.Errorf("%s: Get() = %v (fs.ErrNotExist: %t), want an error that contains %q, and fs.ErrNotExist only for NoSuchKey",
+				code, err, errors.Is(err, fs.ErrNotExist), want)
 		}
 	}
 }
 
+// Without any credentials, an S3 request fails and says so. With AWS_PROFILE, the keys, the region and the endpoint
+// come from that profile in the AWS configuration files.
 func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
 	var authorization atomic.Value
 	store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
@@ -79,7 +84,7 @@ func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
 	}
 	store, err := OpenStore("s3://bucket")
 	if err != nil || !isLoopback(store.(*bucket).client.Load().EndpointURL().Hostname()) {
-		t.Fatalf("the endpoint of the profile is not used: %v", err)
+		t.Fatalf("OpenStore() did not return a store with the loopback endpoint of the profile (error: %v)", err)
 	}
 	err = store.Delete(t.Context(), "name")
 	if got, _ := authorization.Load().(string); err != nil || !strings.Contains(got, "=from-file/") || !strings.Contains(got, "/north/") {
@@ -106,10 +111,13 @@ func TestAnInterruptedDownloadContinues(t *testing.T) {
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) || requests.Load() != 2 {
-		t.Errorf("read %d of %d bytes in %d requests: %v, want all bytes in 2 requests", len(got), len(content), requests.Load(), err)
+		t.Errorf("read %d of %d bytes (equal: %t) in %d requests: %v, want the same bytes in 2 requests",
+			len(got), len(content), bytes.Equal(got, content), requests.Load(), err)
 	}
 }
 
+// Put retries a part that S3 rejects with 503. It completes the multipart upload only if the function that writes the
+// backup succeeds, and otherwise returns that function's error.
 func TestAnUploadRetriesAPartAndCompletesOnlyAWholeBackup(t *testing.T) {
 	for _, writeErr := range []error{nil, io.ErrUnexpectedEOF} {
 		var parts, completions atomic.Int64
@@ -137,6 +145,7 @@ func TestAnUploadRetriesAPartAndCompletesOnlyAWholeBackup(t *testing.T) {
 	}
 }
 
+// A download that is cut off after every byte still completes, although it resumes more than maxResumes times.
 func TestADownloadContinuesAsLongAsItMakesProgress(t *testing.T) {
 	const size = 3 * maxResumes
 	store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
@@ -180,6 +189,8 @@ func TestTheRequestForTheRegionIsRetried(t *testing.T) {
 	}
 }
 
+// readProfile finds endpoint_url under [default], under [profile default], or in the profile's services section, which
+// takes precedence.
 func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
 	t.Setenv("AWS_CONFIG_FILE", file)
@@ -329,6 +340,9 @@ func (a *fakeAmazon) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody}, nil
 }
 
+// Amazon's dual-stack (IPv4 and IPv6) host name is used if AWS_USE_DUALSTACK_ENDPOINT or the endpoint selects it, or
+// after the ordinary name was unreachable. There is no fallback if that variable is set or the endpoint is not
+// Amazon's.
 func TestDualStackNamesAreUsedOnRequestOrAsAFallback(t *testing.T) {
 	const plain, dual = "bucket.s3.eu-west-1.amazonaws.com", "bucket.s3.dualstack.eu-west-1.amazonaws.com"
 	openTestBucket(t, http.NotFound)

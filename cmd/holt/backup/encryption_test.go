@@ -65,7 +65,7 @@ func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
 	}
 }
 
-func TestErrorsAboutKeysDoNotRepeatThem(t *testing.T) {
+func TestErrorsAboutAMisplacedOrMistypedSecretKeyDoNotRevealIt(t *testing.T) {
 	secret := newKey(t).String()
 	file := filepath.Join(t.TempDir(), "key.txt")
 	if err := os.WriteFile(file, []byte("# a comment\n"+secret[:len(secret)-1]), 0o600); err != nil {
@@ -75,11 +75,13 @@ func TestErrorsAboutKeysDoNotRepeatThem(t *testing.T) {
 	_, mistyped := ReadIdentities([]string{file})
 	for want, err := range map[string]error{"is a secret key": asRecipient, "line 2": mistyped} {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret[20:40]) {
-			t.Errorf("the error is %v, want one that contains %q", err, want)
+			t.Errorf("the error is %v, want one that contains %q and not the secret key", err, want)
 		}
 	}
 }
 
+// ReadIdentities reads a file of age secret keys with a byte order mark, trailing spaces, CRLF or CR line endings, or
+// in UTF-16.
 func TestIdentityFilesAreReadAsEditorsSaveThem(t *testing.T) {
 	text := "# created: today\n" + newKey(t).String() + "\n"
 	wide := []byte{0xff, 0xfe}

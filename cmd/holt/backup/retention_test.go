@@ -26,6 +26,8 @@ func TestAnUndeletableBackupIsReportedAndTheOthersArePruned(t *testing.T) {
 	})
 }
 
+// The three backups that the scheduler writes are kept, while older files with a higher or equal zxid and an empty file
+// are pruned. A file dated in the future is kept, but neither counts towards the three nor delays a backup.
 func TestMisdatedOrInvalidBackupsDoNotDisplaceGoodOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)

@@ -117,7 +117,7 @@ func (c *testCluster) wantBackups(zxids ...znode.Zxid) {
 			c.t.Fatal(err)
 		}
 		if s, err := znode.DecodeState(f); errors.Join(err, f.Close()) != nil || s.Zxid != b.Zxid || s.Lineage != b.Lineage {
-			c.t.Errorf("%s does not hold the state in its name: %v", b.Name, err)
+			c.t.Errorf("%s does not decode to a state with zxid %d and lineage %v (decoding error: %v)", b.Name, b.Zxid, b.Lineage, err)
 		}
 		got = append(got, b.Zxid)
 	}
@@ -198,12 +198,14 @@ func TestBackupsAreWrittenWhileTheStateChanges(t *testing.T) {
 		c.wantBackups(3, 4, 5)
 		for at, want := range map[znode.Zxid]znode.Zxid{4: 4, 100: 5, 1: 5} {
 			if got, ok := m.scheduler.Newest(znode.AtZxid(at)); !ok || got.Zxid != want {
-				t.Errorf("Newest(%d) = %+v, want zxid %d", at, got, want)
+				t.Errorf("Newest(%d) = %+v, %t, want zxid %d and true", at, got, ok, want)
 			}
 		}
 	})
 }
 
+// A new cluster that writes to the backup directory of an earlier cluster prunes only its own backups, and keeps its
+// last three despite their lower zxids. Unrelated files also stay.
 func TestARebuiltClusterKeepsItsOwnBackupsAndThoseOfTheLostOne(t *testing.T) {
 	for _, lineages := range [][2]znode.Lineage{{1, 2}, {0, 2}, {1, 0}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -234,7 +236,8 @@ func TestARebuiltClusterKeepsItsOwnBackupsAndThoseOfTheLostOne(t *testing.T) {
 	}
 }
 
-// A cluster at version 8 cannot distinguish its backups from those of another one.
+// A lineage is the ID by which a cluster recognizes its own backups, and cluster version 8 has none. Without one, a
+// member prunes only the backups that it has written since its start.
 func TestAClusterWithoutALineageDeletesOnlyWhatItsProcessWrote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 0)
@@ -248,6 +251,8 @@ func TestAClusterWithoutALineageDeletesOnlyWhatItsProcessWrote(t *testing.T) {
 	})
 }
 
+// After the state is rolled back to an earlier zxid, pruning keeps the most recently written backups, even though older
+// ones have higher zxids.
 func TestABackupSurvivesPruningAfterTheDataDirectoriesWereRolledBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -281,7 +286,7 @@ func TestARestartNeitherRepeatsNorDelaysABackup(t *testing.T) {
 		}
 		c.wantBackups(1, 3)
 		if _, err := os.Stat(incomplete); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("the incomplete backup remains: %v", err)
+			t.Errorf("Stat(%s) = %v, want the incomplete backup removed", incomplete, err)
 		}
 		c.start(false, func(m *testMember) { m.clockOffset = -24 * time.Hour })
 		time.Sleep(time.Minute)
@@ -289,6 +294,8 @@ func TestARestartNeitherRepeatsNorDelaysABackup(t *testing.T) {
 	})
 }
 
+// The scheduler removes the temporary file of a backup that began before the scheduler started. It keeps a later one,
+// which another member may still be writing.
 func TestOnlyIncompleteBackupsFromBeforeTheStartAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -305,7 +312,7 @@ func TestOnlyIncompleteBackupsFromBeforeTheStartAreRemoved(t *testing.T) {
 		inProgress := writeIncomplete(time.Now())
 		c.writeHourly(1)
 		if _, err := os.Stat(abandoned); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("the abandoned backup remains: %v", err)
+			t.Errorf("Stat(%s) = %v, want the abandoned backup removed", abandoned, err)
 		}
 		if _, err := os.Stat(inProgress); err != nil {
 			t.Errorf("another member's backup in progress was removed: %v", err)
@@ -313,6 +320,7 @@ func TestOnlyIncompleteBackupsFromBeforeTheStartAreRemoved(t *testing.T) {
 	})
 }
 
+// If the store is unreachable or corrupts the upload, each attempt counts as a failure and leaves no backup.
 func TestABackupThatIsNotStoredIntactFails(t *testing.T) {
 	for name, fault := range map[string]func(*testMember){
 		"unreachable": func(m *testMember) { m.unreachable = true },
@@ -342,6 +350,8 @@ func TestShuttingDownDuringABackupIsNoFailure(t *testing.T) {
 	})
 }
 
+// Members that share a store upload only one backup per period between them, even if uploads are slow, one member has
+// no quorum, one cannot reach the store, and one stops.
 func TestMembersThatShareAStoreUploadEachPeriodOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -359,11 +369,13 @@ func TestMembersThatShareAStoreUploadEachPeriodOnce(t *testing.T) {
 		c.writeHourly(1)
 		c.wantBackups(3, 4, 5)
 		if got := c.uploads.Load(); got != 4 || time.Since(second.lastSuccess) > time.Hour {
-			t.Errorf("%d uploads, want 4; the last success was at %v", got, second.lastSuccess)
+			t.Errorf("%d uploads, and the last success was %v ago; want 4 and at most an hour", got, time.Since(second.lastSuccess))
 		}
 	})
 }
 
+// With a shared store and hourly backups, a member without a quorum writes nothing for the first 20 minutes, but has
+// backed up its local state after 40.
 func TestAMemberWithoutAQuorumStillBacksUpItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -377,6 +389,8 @@ func TestAMemberWithoutAQuorumStillBacksUpItsState(t *testing.T) {
 	})
 }
 
+// A corrupted backup that cannot be deleted is not mistaken for a good one: each retry counts as a failure. Once the
+// store works, only one intact backup remains.
 func TestAFailedBackupThatCannotBeDeletedIsNoSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -393,6 +407,8 @@ func TestAFailedBackupThatCannotBeDeletedIsNoSuccess(t *testing.T) {
 	})
 }
 
+// A new cluster that has no lineage yet, the ID by which it recognizes its backups, writes no backup until its first
+// write.
 func TestANewClusterWritesNoEmptyBackupBeforeItHasALineage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 0)
@@ -405,6 +421,8 @@ func TestANewClusterWritesNoEmptyBackupBeforeItHasALineage(t *testing.T) {
 	})
 }
 
+// After a restart with another encryption key in Recipients, the scheduler writes one new backup although the state has
+// not changed.
 func TestNewRecipientsGetABackupOfAnUnchangedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -417,12 +435,14 @@ func TestNewRecipientsGetABackupOfAnUnchangedState(t *testing.T) {
 			time.Sleep(3*time.Hour + time.Minute)
 			m.stop()
 			if got := c.uploads.Load(); got != want+1 {
-				t.Errorf("%d uploads, want %d", got, want+1)
+				t.Errorf("after start %d with a new key, there were %d uploads, want %d", want+1, got, want+1)
 			}
 		}
 	})
 }
 
+// Members that share a store keep writing backups, even if asking whether another member is uploading takes longer than
+// the backup period.
 func TestBackupsContinueWhileQueriesToOtherMembersAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestAnotherKindOfURLIsNotTakenForADirectory(t *testing.T) {
+func TestOpenStoreRejectsUnsupportedOrMalformedURLsButAcceptsDirectoryNames(t *testing.T) {
 	for location, valid := range map[string]bool{
 		"gs://bucket/prefix": false, "https://host/bucket": false, "s3:/bucket": false, " s3://bucket": false,
 		"backups": true, "/mnt/s3://bucket": true, "s3": true,

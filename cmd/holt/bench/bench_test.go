@@ -191,7 +191,7 @@ func TestRunRejectsAnInvalidConfigWithoutSendingRequests(t *testing.T) {
 		}
 	}
 	if len(s.Requests()) != 0 {
-		t.Error("Run sent a request despite an invalid configuration")
+		t.Errorf("Run sent %d requests with invalid configurations, want none", len(s.Requests()))
 	}
 }
 
@@ -217,6 +217,6 @@ func TestServeBare(t *testing.T) {
 		t.Errorf("ServeBare() = %v after its input was closed, want nil", err)
 	}
 	if err := ServeBare(t.Context(), in, stdout, MaxSize+1); err == nil {
-		t.Error("a size above the limit was accepted")
+		t.Errorf("ServeBare() with the size %d = nil, want an error", MaxSize+1)
 	}
 }

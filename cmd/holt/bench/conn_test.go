@@ -64,7 +64,7 @@ func TestHistogramPercentilesAreCloseToExactOnes(t *testing.T) {
 		for _, p := range []float64{0, 1, 50, 90, 99, 100} {
 			want := all[min(int(p/100*float64(n)), n-1)]
 			if got := h.percentile(p); got < want || got > want+want/32+1 {
-				t.Errorf("%d durations: p%v = %v, want %v", n, p, got, want)
+				t.Errorf("%d durations: p%v = %v, want between %v and %v", n, p, got, want, want+want/32+1)
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func TestHistogramPercentilesAreCloseToExactOnes(t *testing.T) {
 		var h histogram
 		h.add(d) // must not be out of range
 		if h.n != 1 {
-			t.Errorf("the extreme duration %v was not counted", d)
+			t.Errorf("after add(%v), the count is %d, want 1", d, h.n)
 		}
 	}
 }

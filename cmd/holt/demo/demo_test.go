@@ -66,7 +66,7 @@ func await(t *testing.T, c *client.Client, task string) {
 	}
 }
 
-func TestEachTaskRunsOnceWhileMastersAndWorkersRestart(t *testing.T) {
+func TestEachTaskIsRecordedAsDoneOnceWhileMastersAndWorkersRestart(t *testing.T) {
 	_, c := newDemoServer(t)
 	var v logRecorder
 	var all sync.WaitGroup
@@ -126,7 +126,8 @@ func lockTask(t *testing.T, c *client.Client, w *Worker) (*client.Session, *clie
 	return s, lock
 }
 
-// A lock alone does not prevent duplicate work: after a normal release, the next worker acquires it for the same task.
+// If two workers acquire the lock of one task in turn, only the first records the task as done, and the second deletes
+// its assignment. A lock alone would not prevent the duplicate.
 func TestTheNextLockHolderDoesNotRepeatAFinishedTask(t *testing.T) {
 	s, c := newDemoServer(t)
 	var v logRecorder
@@ -151,7 +152,7 @@ func TestTheNextLockHolderDoesNotRepeatAFinishedTask(t *testing.T) {
 	}
 }
 
-// A worker that was paused during a task does not know that its session has ended.
+// A worker whose session was killed during a task does not record the task as done, and logs that it was too late.
 func TestAWorkerThatHasLostItsLockChangesNothing(t *testing.T) {
 	s, c := newDemoServer(t)
 	var v logRecorder

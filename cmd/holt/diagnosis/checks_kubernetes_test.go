@@ -7,6 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// If HOLT_REPLICAS_FILE shows that the members run on Kubernetes, the advice for missing, removed or too few members
+// names helm upgrade, and no manual change of the membership.
 func TestAdviceForPodsNamesHelmInsteadOfManualMembershipChanges(t *testing.T) {
 	stop := func(m *Member) { m.Report, m.Facts = nil, nil }
 	for name, change := range map[string]func(*Examination){

@@ -9,6 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A recently used token gives a token_expiry finding near its end: a warning for a 90-day token with 13 days left, and
+// an info for a one-hour token with 10 minutes left. Idle and expired tokens give none. Only the detailed findings name
+// the user.
 func TestTokensInUseAreReportedShortlyBeforeTheyExpire(t *testing.T) {
 	const day = 24 * time.Hour
 	super, err := acl.NewWho(acl.ID{Scheme: acl.Super})
@@ -41,6 +44,8 @@ func TestTokensInUseAreReportedShortlyBeforeTheyExpire(t *testing.T) {
 	}
 }
 
+// A failed_logins finding appears once enough logins have failed over at least minFailingTime, and disappears after
+// they stop. Only the detailed findings name the user.
 func TestLoginsAreReportedWhileTheyKeepFailing(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	r := NewRecorder(func() time.Time { return e.Now })
@@ -48,7 +53,7 @@ func TestLoginsAreReportedWhileTheyKeepFailing(t *testing.T) {
 		t.Helper()
 		e.Members[0].Facts.FailedLogins = r.Facts(0).FailedLogins
 		if got := describe(e, true); got != want || strings.Contains(describe(e, false), "shop") {
-			t.Errorf("findings = %q, want %q, with the user only in the details", got, want)
+			t.Errorf("findings = %q, and without details %q; want %q, with the user only in the details", got, describe(e, false), want)
 		}
 	}
 	for range minFailedLogins {

@@ -89,7 +89,7 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 		e := healthy(znode.NewMachine())
 		tt.change(&e.Members[1])
 		if got := describe(e, true); !strings.HasPrefix(got, tt.want) || strings.Contains(got, "\n") || tt.want == "" && got != "" {
-			t.Errorf("findings:\n%s\nwant: %s", got, tt.want)
+			t.Errorf("findings:\n%s\nwant exactly one that begins with %q, or none if that is empty", got, tt.want)
 		}
 	}
 }
@@ -110,6 +110,7 @@ func TestAcceptingACheckLowersItsWarningsToInfo(t *testing.T) {
 	}
 }
 
+// If the time in the replicated state is an hour ahead of the members' clocks, there is a clock_skew warning.
 func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.State.Time = e.Now.Add(time.Hour).UnixMilli()
@@ -150,6 +151,8 @@ func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	}
 }
 
+// The Recorder reports slow disk syncs, throttled requests and failing backups while they last, the latter two with
+// their start time. It reports none of them after they have stopped.
 func TestTheRecorderForgetsFaultsThatHaveEnded(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	r := NewRecorder(func() time.Time { return now })
@@ -186,10 +189,12 @@ func TestTheRecentLogIsBounded(t *testing.T) {
 		log.Debug("detail")
 		text := string(recent.Bytes())
 		if len(text) > maxLogBytes || strings.Count(text, "\n") > maxLogLines || !strings.Contains(text, fmt.Sprint("n=", maxLogLines+9)) {
-			t.Errorf("the log has %d bytes in %d lines; want it within both limits and with the newest line", len(text), strings.Count(text, "\n"))
+			t.Errorf("with padding %d, the log has %d bytes in %d lines; want at most %d bytes and %d lines, including the line n=%d",
+				padding, len(text), strings.Count(text, "\n"), maxLogBytes, maxLogLines, maxLogLines+9)
 		}
 		if strings.Contains(text, "request") || strings.Contains(text, "detail") {
-			t.Error("the log has a request or a debug line")
+			t.Errorf("the log has the request line: %t, and the debug line: %t; want neither",
+				strings.Contains(text, "request"), strings.Contains(text, "detail"))
 		}
 	}
 }
@@ -243,6 +248,8 @@ func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
 	}
 }
 
+// If the examining member knows no leader and is the only one that is not ready, the finding says that this member
+// hears from no leader. While it is ready like the others, the finding says that there is no leader.
 func TestAMemberWithoutALeaderDoesNotBlameAWorkingCluster(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Status.Leader = ""
@@ -255,6 +262,8 @@ func TestAMemberWithoutALeaderDoesNotBlameAWorkingCluster(t *testing.T) {
 	}
 }
 
+// While the cluster version is below the newest, the upgrade_held finding names an unreachable member as the cause
+// instead of HOLT_UPGRADE. At the newest version, there is no such finding.
 func TestAnUnreachableMemberIsNamedAsTheObstacleToAnUpgrade(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Status.ClusterVersion, e.Members[0].Report.HoldsUpgrade = 8, true
@@ -271,6 +280,8 @@ func TestAnUnreachableMemberIsNamedAsTheObstacleToAnUpgrade(t *testing.T) {
 	}
 }
 
+// A failing connection to a running member is a task_failing finding, unless that member has just started. If the
+// member is down, the connection's error is shown without that finding.
 func TestBrokenLinkIsReportedUnlessTheMemberIsDown(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	broken := []background.Failure{{Task: background.Task{Name: peer.ConnectionTask, Peer: "m3"}, Error: "no route"}}
@@ -289,6 +300,8 @@ func TestBrokenLinkIsReportedUnlessTheMemberIsDown(t *testing.T) {
 	}
 }
 
+// If the other members time out, the advice mentions holt recover. It does not if they reject this member's credentials
+// or cluster ID.
 func TestRecoveryIsNotAdvisedWhileOthersRejectTheMember(t *testing.T) {
 	for err, want := range map[error]bool{os.ErrDeadlineExceeded: true, peer.ErrAuth: false, &peer.RefusedError{Reason: peer.WrongCluster}: false} {
 		e := healthy(znode.NewMachine())
@@ -301,7 +314,7 @@ func TestRecoveryIsNotAdvisedWhileOthersRejectTheMember(t *testing.T) {
 	}
 }
 
-func TestAnonymousWritesAreANoteUntilAPolicyForbidsThem(t *testing.T) {
+func TestAnonymousWriteAccessIsAnInfoFindingUntilAPolicyForbidsIt(t *testing.T) {
 	machine := znode.NewMachine()
 	machine.SetRules(znode.NewestRules)
 	findings := func() string {
@@ -326,6 +339,8 @@ func TestAnonymousWritesAreANoteUntilAPolicyForbidsThem(t *testing.T) {
 	}
 }
 
+// If a member reports that its data and that of its peers come from different clusters, that is the only finding,
+// although the peers are also unreachable.
 func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 	for cause, want := range map[command.HealthCause]string{command.CauseOtherCluster: "another cluster", command.CauseLineageMismatch: "different clusters"} {
 		e := healthy(znode.NewMachine())
@@ -338,6 +353,8 @@ func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 	}
 }
 
+// If the leader reports leader_stuck and its followers report no_quorum, the first finding names the leader, and none
+// repeats no_quorum.
 func TestAStuckLeaderIsBlamedInsteadOfTheNetwork(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	for i, cause := range []command.HealthCause{command.CauseLeaderStuck, command.CauseNoQuorum, command.CauseNoQuorum} {

@@ -97,6 +97,8 @@ func (c *observedCluster) shape(reporter, member int) string {
 	return strings.TrimLeft(shape.String(), " ")
 }
 
+// After the leader has crashed and returned a minute later, every member's timeline lists both elections once, and
+// dates the second within ten seconds of the crash.
 func TestAllMembersShowEachElectionOnceAndAtItsTime(t *testing.T) {
 	observe(t, func(c *observedCluster) {
 		first := c.Leader()
@@ -118,6 +120,8 @@ func TestAllMembersShowEachElectionOnceAndAtItsTime(t *testing.T) {
 	})
 }
 
+// The timeline lists a member's demotion, promotion and removal. A member that restarts and replays the Raft log shows
+// the same entries as the leader, without duplicates.
 func TestMembershipChangesAppearOnceAlthoughTheyAreReplayed(t *testing.T) {
 	observe(t, func(c *observedCluster) {
 		leader, absent, changed := c.Leader(), c.Followers()[0], c.Followers()[1]
@@ -144,6 +148,8 @@ func TestMembershipChangesAppearOnceAlthoughTheyAreReplayed(t *testing.T) {
 	})
 }
 
+// A member still shows the timeline events and load samples of a peer that has crashed, and lists the two peers that do
+// not respond.
 func TestASurvivingMemberKeepsTheEventsAndSamplesOfUnreachableMembers(t *testing.T) {
 	observe(t, func(c *observedCluster) {
 		for range 3 {

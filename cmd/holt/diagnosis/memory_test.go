@@ -34,6 +34,8 @@ func transfer(t *testing.T, from, to *Memory, after cursor) (r records) {
 	return r
 }
 
+// Session expiries that are close in time form one timeline event, which omits closed sessions. Neither a repeated scan
+// nor the records of a member that saw only some of them change the count.
 func TestABurstOfSessionExpiriesIsOneTimelineEvent(t *testing.T) {
 	var tombstones []*znode.Tombstone // newest first
 	end := func(second int64, reason znode.Reason, n int) {
@@ -61,6 +63,8 @@ func TestABurstOfSessionExpiriesIsOneTimelineEvent(t *testing.T) {
 	wantSummaries(t, restarted, false, "505 sessions expired", "1 session expired")
 }
 
+// Consecutive backups form one timeline event, and so do consecutive failures. Paths and errors appear only in the
+// detailed timeline. Events that a peer has fetched are not sent again.
 func TestConsecutiveBackupsShareATimelineEventWhosePathsArePrivate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := NewMemory("a", time.Now), NewMemory("b", time.Now)
@@ -82,7 +86,7 @@ func TestConsecutiveBackupsShareATimelineEventWhosePathsArePrivate(t *testing.T)
 	})
 }
 
-func TestAStormOfElectionsDisplacesNoOtherEvent(t *testing.T) {
+func TestTheTimelineKeepsOnlyTheNewestElectionsAndDropsNoOtherEventForThem(t *testing.T) {
 	m := NewMemory("a", time.Now)
 	m.Started("v1")
 	for term := range uint64(1000) {
@@ -90,10 +94,13 @@ func TestAStormOfElectionsDisplacesNoOtherEvent(t *testing.T) {
 	}
 	all := m.timeline(true)
 	if len(all) != maxEventsOfKind+1 || all[0].Summary != "a became the leader in term 1000" || all[maxEventsOfKind].Summary != "a started, with holt v1" {
-		t.Errorf("the timeline has %d entries, from %q to %q; want the newest elections and the start", len(all), all[0].Summary, all[len(all)-1].Summary)
+		t.Errorf("the timeline has %d entries, from %q to %q; want the newest %d elections and the start",
+			len(all), all[0].Summary, all[len(all)-1].Summary, maxEventsOfKind)
 	}
 }
 
+// A membership change that lacks the previous member list, as after a snapshot, is described by comparing it with the
+// last list that Memory has observed. If there is none, it gives no timeline event.
 func TestTheFirstChangeAfterASnapshotIsComparedWithTheObservedMembers(t *testing.T) {
 	a, b := raftfsm.MemberStatus{Member: raftfsm.Member{Name: "a"}, Voter: true}, raftfsm.MemberStatus{Member: raftfsm.Member{Name: "b"}, Observer: true}
 	m := NewMemory("a", time.Now)
@@ -103,6 +110,8 @@ func TestTheFirstChangeAfterASnapshotIsComparedWithTheObservedMembers(t *testing
 	wantSummaries(t, m, true, "b joined the cluster as an observer")
 }
 
+// newSample computes rates and latency percentiles from the difference between two sets of counters. It omits the
+// transaction rate if the member was catching up, and gives zeros for an idle interval.
 func TestASampleHasTheRatesAndPercentilesOfItsInterval(t *testing.T) {
 	before := Counters{Transactions: 50, HTTP: Traffic{Requests: 1000, Errors: 5, Timed: 1000, Buckets: map[float64]uint64{0.001: 0, 0.002: 0, 1: 1000}}}
 	after := Counters{Transactions: 90, Current: true, HTTP: Traffic{Requests: 1100, Errors: 15, Timed: 1100, Buckets: map[float64]uint64{0.001: 40, 0.002: 60, 1: 1090}}}
@@ -111,7 +120,7 @@ func TestASampleHasTheRatesAndPercentilesOfItsInterval(t *testing.T) {
 		t.Errorf("rates = %+v, want %+v", s.HTTP, want)
 	}
 	if s.Transactions != nil {
-		t.Errorf("a member that was catching up reports %v transactions per second", *s.Transactions)
+		t.Errorf("a member that was catching up reports %v transactions per second, want no rate", *s.Transactions)
 	}
 	if idle := newSample(2, &after, &after, 5*time.Second); idle.HTTP != (rates{}) || idle.Transactions == nil || *idle.Transactions != 0 {
 		t.Errorf("an idle interval has the sample %+v, want rates of zero", idle)

@@ -77,7 +77,7 @@ func (c *diagnosedCluster) want(member int, want ...string) []wire.Finding {
 	for _, f := range findings {
 		got = append(got, strings.TrimSpace(fmt.Sprint(f.Check, " ", f.Severity, " ", f.Member)))
 		if f.Summary == "" || f.Action == "" || f.Since.IsZero() || strings.Contains(f.Summary+f.Action, "%!") {
-			c.t.Errorf("the finding %+v is incomplete", f)
+			c.t.Errorf("got the finding %+v, want a summary, an action and a start time, without formatting errors", f)
 		}
 	}
 	if !slices.Equal(got, want) {
@@ -89,7 +89,7 @@ func (c *diagnosedCluster) want(member int, want ...string) []wire.Finding {
 func (c *diagnosedCluster) write(member int, op znode.Op) {
 	c.t.Helper()
 	if r, err := c.Node(member).Propose(c.t.Context(), &znode.Txn{Ops: []znode.Op{op}}); err != nil || r.Code != znode.OK {
-		c.t.Fatalf("Propose(%s) = %+v, %v", op.Kind, r, err)
+		c.t.Fatalf("Propose(%s) = %+v, %v, want success", op.Kind, r, err)
 	}
 }
 
@@ -100,6 +100,8 @@ func (c *diagnosedCluster) check(err error) {
 	}
 }
 
+// With one of three members down, the Doctor warns about that member and the fault tolerance. With two down, it reports
+// the lost quorum as critical, even after a restart. The findings disappear when the members return.
 func TestFindingsTrackTheLossAndReturnOfTheQuorum(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, followers := c.Leader(), c.Followers()
@@ -111,7 +113,7 @@ func TestFindingsTrackTheLossAndReturnOfTheQuorum(t *testing.T) {
 		time.Sleep(time.Minute)
 		findings := c.want(leader, "member_unreachable warning "+first, "fault_tolerance warning")
 		if late := findings[0].Since.Sub(crashed); late < -time.Second || late > 12*time.Second {
-			c.t.Errorf("the finding is dated %s after the crash, want at most one period of examinations", late)
+			c.t.Errorf("the finding is dated %s after the crash, want between -1s and 12s", late)
 		}
 
 		c.Crash(followers[1])
@@ -147,7 +149,7 @@ func TestTwoVotersAreAWarningUntilAnObserverIsPromoted(t *testing.T) {
 	})
 }
 
-func TestASickMemberIsNamedWithItsCause(t *testing.T) {
+func TestAMemberWithAStalledDiskIsReportedUntilTheDiskRecovers(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, sick := c.Leader(), c.Followers()[0]
 		c.Disk(sick).Slow(30 * time.Second)
@@ -164,7 +166,7 @@ func TestASickMemberIsNamedWithItsCause(t *testing.T) {
 	})
 }
 
-func TestFrequentElectionsAreForgottenAfterTenMinutes(t *testing.T) {
+func TestFiveLeaderChangesCauseAWarningThatIsGoneAfterTenMinutes(t *testing.T) {
 	tier.Slow(t)
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		for range 5 {
@@ -178,6 +180,8 @@ func TestFrequentElectionsAreForgottenAfterTenMinutes(t *testing.T) {
 	})
 }
 
+// If one member's clock is off by three seconds or an hour, both that member and another name it in a clock_skew
+// warning. An offset of 900 ms gives no warning.
 func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		for _, skew := range []time.Duration{3 * time.Second, -time.Hour} {
@@ -190,6 +194,8 @@ func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
 	})
 }
 
+// During a rolling upgrade, the Doctor reports mixed_versions. Once all members run the new release, it reports
+// upgrade_held until the cluster version is raised.
 func TestFindingsTrackEachStageOfAnUpgrade(t *testing.T) {
 	var upgraded [3]atomic.Bool
 	configure := func(member int, a *raftfsmtest.Attachment) {
@@ -248,7 +254,7 @@ func TestADoctorThatStopsLeavesNoCallerWaiting(t *testing.T) {
 		limited, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 		defer cancel()
 		if doctor.Diagnose(limited, true); limited.Err() != nil {
-			c.t.Error("Diagnose waited until its deadline")
+			c.t.Error("Diagnose waited until its deadline, want it to return once the Doctor has stopped")
 		}
 	})
 }

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A child process that leads its own Unix session counts as a daemon.
+// onlyDaemonsRemain is false while a child process runs in this process's Unix session. It is true once the only child
+// left leads its own session, which makes it a daemon.
 func TestOnlyDaemonsRemainOnceTheChildrenInThisSessionHaveExited(t *testing.T) {
 	start := func(daemon bool) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), "sleep", "300")

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// Processes that the program left behind get SIGTERM after backgroundTime, or sooner if the lease would not cover the
-// grace period. It is due at once after a lost lease, the holder's death or a signal.
+// Processes that the program left behind get SIGTERM after backgroundTime. It comes sooner if the lease, the time for
+// which the lock is certainly still held, would not cover the grace period. It is due at once if the lease is lost, or
+// if holt dies or receives a signal.
 func TestWaitForBackgroundWorkStaysWithinTheLease(t *testing.T) {
 	for _, test := range []struct {
 		name       string
@@ -42,7 +43,8 @@ func TestWaitForBackgroundWorkStaysWithinTheLease(t *testing.T) {
 	}
 }
 
-// SIGTERM and SIGINT are stop signals, but SIGHUP is not.
+// endedBySignal attributes the program's exit to a SIGTERM or SIGINT of a second ago, but not to a signal of an hour
+// ago or to SIGHUP.
 func TestEndedBySignalRequiresARecentStopSignal(t *testing.T) {
 	for _, test := range []struct {
 		signal syscall.Signal
@@ -65,7 +67,8 @@ func TestEndedBySignalRequiresARecentStopSignal(t *testing.T) {
 	}
 }
 
-// SIGTERM, SIGINT and SIGQUIT still count after an hour, but SIGHUP does not.
+// With the service setting, endedBySignal attributes the program's exit to a SIGTERM, SIGINT or SIGQUIT even an hour
+// later, but not to SIGHUP.
 func TestEndedBySignalAcceptsAnOldStopSignalForAService(t *testing.T) {
 	for sig, want := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGINT: true, syscall.SIGQUIT: true, syscall.SIGHUP: false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -83,6 +86,9 @@ func TestEndedBySignalAcceptsAnOldStopSignalForAService(t *testing.T) {
 	}
 }
 
+// holt passes settings as one string to the guardian, its supervising process, which may be of another release.
+// parseSettings accepts the shorter string of an older release and ignores unknown trailing fields, and String only
+// appends new fields.
 func TestGuardianSettingsAreCompatibleWithOtherReleases(t *testing.T) {
 	const older = "30s 10s ID true false true"
 	want := settings{length: 30 * time.Second, grace: 10 * time.Second, id: "ID", sharedGroup: true, jobControl: true}

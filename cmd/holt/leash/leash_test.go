@@ -25,9 +25,9 @@ func newPipe(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// A process that the command left behind, and that ignores SIGTERM, is killed when the lease ends or the holder stops,
-// even if standard error is broken or full. The guardian warns between SIGTERM and SIGKILL, so the warning must not
-// keep it from sending the latter.
+// A process that the command left behind, and that ignores SIGTERM, is killed when Command.Left reaches zero or Stop is
+// called, even if standard error is broken or full. The supervising process prints a warning between SIGTERM and
+// SIGKILL, which must not block it.
 func TestBackgroundWorkIsKilledWhateverTheStateOfStderr(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {

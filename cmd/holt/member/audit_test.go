@@ -76,7 +76,8 @@ func TestMemberKeepsServingAndCountsDroppedLinesIfItsAuditLogFails(t *testing.T)
 			}
 			defer res.Body.Close()
 			if metrics, _ := io.ReadAll(res.Body); !regexp.MustCompile(`\nholt_audit_lines_dropped_total [12]\n`).Match(metrics) {
-				t.Error("the dropped lines are not counted")
+				t.Errorf("after two writes, the metric is %q, want holt_audit_lines_dropped_total to be 1 or 2",
+					regexp.MustCompile(`\nholt_audit_lines_dropped_total .*`).Find(metrics))
 			}
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
+// A member warns if HOLT_QUOTA_BYTES exceeds 8 GiB, because a backup of such a tree could be too large to restore.
 func TestASizeLimitAboveThatOfARestoreCausesAWarning(t *testing.T) {
 	for limit, want := range map[string]bool{"8GiB": false, "8193MiB": true} {
 		s := processtest.Serve(t, "", "HOLT_QUOTA_BYTES="+limit)

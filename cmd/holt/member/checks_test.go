@@ -7,6 +7,8 @@ import (
 	"holt/raftfsm"
 )
 
+// The detail texts of the health checks for catching up, the leader, the disk, snapshots and the state digest match the
+// member's statistics.
 func TestHealthCheckDetailsDescribeTheState(t *testing.T) {
 	now := time.UnixMilli(1_000_000_000_000)
 	for _, tt := range []struct{ got, want string }{

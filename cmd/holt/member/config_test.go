@@ -48,7 +48,7 @@ func TestAJoiningMemberNeedsReachableAddresses(t *testing.T) {
 			}
 			for _, name := range c.names {
 				if !strings.Contains(err.Error(), name) {
-					t.Errorf("%v does not name %s", err, name)
+					t.Errorf("Load() = %v, want an error that contains %q", err, name)
 				}
 			}
 		})
@@ -144,6 +144,8 @@ func TestVariablesAreParsedLikeFlags(t *testing.T) {
 	}
 }
 
+// Load reports the first invalid variable in the order of Config's fields, and ignores blank variables and those that a
+// flag overrides. Afterwards, the variables have their original values.
 func TestLoadReportsTheFirstInvalidVariableAndRestoresTheEnvironment(t *testing.T) {
 	for _, c := range []struct {
 		name      string

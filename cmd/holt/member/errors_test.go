@@ -11,6 +11,8 @@ import (
 	"holt/raftfsm/guard"
 )
 
+// An unavailable address, a failed DNS lookup and a full disk are Transient start errors. A denied mkdir is
+// Misconfigured, a denied listen is Other, and an error of the store is Unusable.
 func TestStartErrorsAreClassifiedAsTransientOrPermanent(t *testing.T) {
 	listening := func(err error) error { return &net.OpError{Op: "listen", Err: err} }
 	for _, c := range []struct {
@@ -26,7 +28,7 @@ func TestStartErrorsAreClassifiedAsTransientOrPermanent(t *testing.T) {
 		{&guard.StoreError{Err: syscall.EAGAIN}, Unusable},
 	} {
 		if got := KindOf(startError(c.err)); got != c.kind {
-			t.Errorf("%v: kind %d, want %d", c.err, got, c.kind)
+			t.Errorf("KindOf(startError(%v)) = %d, want %d", c.err, got, c.kind)
 		}
 	}
 }

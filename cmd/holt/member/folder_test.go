@@ -47,7 +47,7 @@ func urlOf(t *testing.T, addr string) string {
 
 // A listen address without a host must give a valid URL. A member must also start if an earlier release stored a URL
 // without a host. HOLT_URL replaces the stored URL permanently.
-func TestAnAddressWithoutAHost(t *testing.T) {
+func TestAMemberWhoseAddressHasNoHostRecordsAValidURL(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := processtest.Serve(t, "", "HOLT_DATA_DIR="+dir, "HOLT_HTTP_ADDR=:0")
 	addr := s.Ready()
@@ -95,7 +95,7 @@ func TestAnExistingQuotedDirectoryAndNameOnlyCauseWarnings(t *testing.T) {
 	s.Ready()
 	for _, warning := range []string{`variable=HOLT_DATA_DIR`, `has quotes around it`, `name has quotes around it and cannot be changed`} {
 		if !strings.Contains(s.Output(), warning) {
-			t.Errorf("the log lacks %q", warning)
+			t.Errorf("the log lacks %q:\n%s", warning, s.Output())
 		}
 	}
 	s.Stop()

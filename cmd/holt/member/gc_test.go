@@ -32,7 +32,7 @@ func TestMemoryIsReleasedOnlyWhenItIsWorthACollection(t *testing.T) {
 				releases++
 			}
 			if burst && activity.quiet {
-				t.Fatalf("%s: the member is quiet during a burst", tt.name)
+				t.Fatalf("%s: quiet = true during the burst at second %d, want false", tt.name, second)
 			}
 		}
 		if releases != tt.want {

@@ -7,6 +7,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// joinFrom copies the ID and the members of the cluster to join. It rejects a response without a cluster ID, and a
+// cluster with a member on another host if there is no peer secret.
 func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
 	local := wire.Member{ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true}
 	remote := wire.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Observer: true}

@@ -10,6 +10,8 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
+// If open files, memory or disk space fall short of the estimated demand, the warning gives both amounts and the
+// settings to change. Sufficient or unknown limits give no warning.
 func TestResourceWarningsNameTheAmountsAndTheSettings(t *testing.T) {
 	n := demand{files: 24352, memory: 900 << 20, disk: 600 << 20}
 	for name, c := range map[string]struct {
@@ -36,6 +38,8 @@ func TestResourceWarningsNameTheAmountsAndTheSettings(t *testing.T) {
 	}
 }
 
+// The estimated demand for memory and disk space grows with the tree. The demand for open files does not, and covers
+// all streams and requests.
 func TestResourceDemandGrowsWithTheTree(t *testing.T) {
 	cfg := defaults()
 	empty, full := cfg.demand(1, 0), cfg.demand(1_000_000, 256_000_000)
@@ -87,7 +91,7 @@ func TestMemoryLimitComesFromTheCgroupOrTheMachine(t *testing.T) {
 	}
 }
 
-func TestAServerWarnsOfTooFewFilesAtItsStart(t *testing.T) {
+func TestAMemberWarnsAtStartupOnlyIfItsOpenFileLimitIsTooLow(t *testing.T) {
 	s := processtest.Serve(t, "ulimit -S -n 300; ulimit -H -n 500", "HOLT_MAX_STREAMS=100000")
 	s.Await(`level=WARN msg="this process may open (?:499|500) files, .* may require 104352; `) // the soft limit was raised
 	s.Ready()

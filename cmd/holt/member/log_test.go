@@ -22,6 +22,8 @@ func (w *gatedWriter) Write(b []byte) (int, error) {
 	return w.text.Write(b)
 }
 
+// While its output blocks, the member's log queues a limited number of bytes, drops further lines and reports a failing
+// task. When the output resumes, it logs how many lines were dropped, and the failure is cleared.
 func TestBlockedLogIsBoundedAndCountsWhatItDrops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &gatedWriter{open: make(chan struct{})}

@@ -24,7 +24,7 @@ func TestSignals(t *testing.T) {
 			s.Ready()
 			s.Signal(sig)
 			if code, _ := s.Exit(); code != 0 || !strings.Contains(s.Output(), "msg=stopped") {
-				t.Errorf("%v: exit status %d, want 0 and msg=stopped in the log", sig, code)
+				t.Errorf("after %v: exit status %d, want 0 and msg=stopped in the log:\n%s", sig, code, s.Output())
 			}
 		}
 	})
@@ -94,7 +94,7 @@ func TestRunWithTimeoutAbandonsAFunctionThatHangs(t *testing.T) {
 	})
 }
 
-func TestComposeGivesAMemberTimeToStop(t *testing.T) {
+func TestTheStopGracePeriodOfDockerComposeExceedsTheLongestShutdown(t *testing.T) {
 	b, err := os.ReadFile("../../../docker-compose.yml")
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// holt_reaped_znodes_total counts the automatically deleted container and TTL znodes separately, starting at zero.
 func TestMetricsCountReapedZnodesByMode(t *testing.T) {
 	m, err := newMetrics("test")
 	if err != nil {

@@ -52,6 +52,8 @@ func nextNotification(t *testing.T, c *net.UnixConn) string {
 	return string(b[:n])
 }
 
+// On systemd's NOTIFY_SOCKET, a member sends watchdog pings, exactly one READY=1, its status as the leader, and
+// STOPPING=1 after SIGTERM.
 func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 	names := []string{socketPath(t)}
 	if runtime.GOOS == "linux" { // Other systems have no abstract sockets.
@@ -141,6 +143,8 @@ func TestAHungMemberDoesNotPingTheWatchdog(t *testing.T) {
 	}
 }
 
+// Without NOTIFY_SOCKET, the notifier is nil and its methods do nothing. Sending to a missing socket is harmless, and a
+// WATCHDOG_PID of another process turns off the watchdog.
 func TestTheNotifierToleratesAMissingServiceManager(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	t.Setenv("WATCHDOG_USEC", "1000")

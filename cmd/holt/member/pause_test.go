@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// justResumed is true after the process has been suspended for more than longPause, until pauseAftermath has passed. It
+// is false after a shorter pause and while the process runs normally.
 func TestPauseDetectorReportsOnlyTheAftermathOfALongPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &pauseDetector{started: time.Now()}

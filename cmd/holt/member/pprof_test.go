@@ -14,7 +14,7 @@ import (
 func TestProfilesAreOptInAndRequireALocalHostHeader(t *testing.T) {
 	off := processtest.Serve(t, "")
 	if off.Ready(); strings.Contains(off.Output(), "pprof") {
-		t.Error("profiles are served without HOLT_PPROF_ADDR")
+		t.Errorf("without HOLT_PPROF_ADDR, the log mentions pprof, want no profiling listener:\n%s", off.Output())
 	}
 	s := processtest.Serve(t, "", "HOLT_PPROF_ADDR=127.0.0.1:0")
 	addr := s.Await(`msg="serving profiles" pprof=(\S+)`)

@@ -12,6 +12,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// The default size limit of the tree is a quarter of the memory, less on small machines, and at most 8 GiB. It is 2 GiB
+// if the memory is unknown.
 func TestTheDefaultQuotaFollowsTheMemory(t *testing.T) {
 	const mib = 1 << 20
 	for memory, want := range map[uint64]int64{
@@ -24,6 +26,8 @@ func TestTheDefaultQuotaFollowsTheMemory(t *testing.T) {
 	}
 }
 
+// One check logs at most maxQuotaWarnings exceeded quotas, and the next logs the rest. Those warnings, and the one
+// about a nearly full tree, are repeated only after quotaWarningPause.
 func TestWarningsAboutQuotasAreRateLimited(t *testing.T) {
 	m := znode.NewMachine()
 	m.SetRules(znode.NewestRules)
@@ -48,6 +52,7 @@ func TestWarningsAboutQuotasAreRateLimited(t *testing.T) {
 	}
 }
 
+// Only the maxQuotasInMetrics fullest quotas are exported as metrics, with path labels of at most maxPathLabelBytes.
 func TestTheMetricsOfQuotasAreBounded(t *testing.T) {
 	var quotas quotaUsageCollector
 	for i := range maxQuotasInMetrics + 100 {
@@ -70,7 +75,7 @@ func TestTheMetricsOfQuotasAreBounded(t *testing.T) {
 	}
 	for _, m := range usage {
 		if path := m.GetLabel()[1].GetValue(); len(path) > maxPathLabelBytes || m.GetGauge().GetValue() < 100 {
-			t.Fatalf("the exported quota metric is %v, want a short path and none of the 100 emptiest quotas", m)
+			t.Fatalf("the exported quota metric is %v, want a path of at most %d bytes and a usage of at least 100", m, maxPathLabelBytes)
 		}
 	}
 }

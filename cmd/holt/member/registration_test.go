@@ -140,7 +140,8 @@ func TestAMovedMemberRegistersItsNewAddressAndKeepsItsRole(t *testing.T) {
 	}
 }
 
-// The update works even if the recorded Raft address is a wildcard, which no peer could dial.
+// The only member of a cluster records its new URL, even if its recorded Raft address is a wildcard. A new URL or Raft
+// address that is itself a wildcard is not recorded.
 func TestASingleMemberUpdatesItsOwnURL(t *testing.T) {
 	node := &fakeRegistrar{members: []raftfsm.MemberStatus{n2At("0.0.0.0:7071", true)}}
 	i := &registration{node: node, self: raftfsm.Member{Name: "n2", URL: "http://elsewhere"}, log: slog.New(slog.DiscardHandler), client: client.New}

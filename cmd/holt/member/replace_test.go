@@ -12,6 +12,9 @@ import (
 	"holt/httpapi/wire"
 )
 
+// With HOLT_REPLACE, a process demotes the old member and registers its own address only after that member has been
+// unreachable for ten seconds while there is a leader. If the old member responds, the replacement fails and undoes any
+// demotion. Each expected change is a time, a Raft address and whether the member votes.
 func TestReplacementChangesOnlyADeadMember(t *testing.T) {
 	const never = time.Hour
 	for _, tt := range []struct {
@@ -112,6 +115,8 @@ func TestAReplacementYieldsToAnotherOne(t *testing.T) {
 	}
 }
 
+// With HOLT_REPLACE and a TLS certificate, the http URLs in HOLT_CLUSTER become https, both for this member and for
+// those that it contacts.
 func TestAReplacementWithTLSUsesHTTPSForTheHTTPURLsOfTheMemberList(t *testing.T) {
 	c := Config{Replace: true, TLSCert: "m1.crt", RaftAddr: ":7071", HTTPAddr: ":7070", Cluster: "m1=h1:7071=http://h1:7070,m2=h2:7071=http://h2:7070"}
 	if got := fmt.Sprint(c.advertised("m1"), c.joinURLs("m1")); got != "{m1 h1:7071 https://h1:7070} [https://h2:7070]" {

@@ -47,7 +47,7 @@ func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
 	}
 }
 
-func TestDevelopmentSecretYieldsToAFile(t *testing.T) {
+func TestAPeerSecretFileOverridesThePublicDevelopmentSecret(t *testing.T) {
 	const own = "a secret of the user's own"
 	c := Config{PeerSecret: developmentSecret, PeerSecretFile: t.TempDir() + "/secret"}
 	if err := os.WriteFile(c.PeerSecretFile, []byte(own), 0o600); err != nil {

@@ -11,6 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// If the HOLT_SEED file contains item-0000000007, the parent's next sequence number is 8. The parser's warnings are
+// logged.
 func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	c := defaults()
 	c.Seed = t.TempDir() + "/seed.yaml"
@@ -60,7 +62,7 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n := seed.Tree.Get(znode.MustPath(tc.path)); n == nil || n.Type() != tc.want {
-			t.Errorf("with %q and %q, the seed lacks %s with the type %q", tc.values, tc.slashes, tc.path, tc.want)
+			t.Errorf("with %q and %q, the seed has %s = %+v, want a znode of the type %q", tc.values, tc.slashes, tc.path, n, tc.want)
 		}
 		if got := strings.Count(log.String(), "HOLT_SEED_"); got != tc.wantAdvice {
 			t.Errorf("with %q and %q, the log names %d settings, want %d:\n%s", tc.values, tc.slashes, got, tc.wantAdvice, &log)
@@ -68,6 +70,8 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 	}
 }
 
+// readSeed builds the initial tree from the file or directory in HOLT_SEED. It rejects a missing path, an empty
+// directory, an oversized value, and a nonempty seed on a member that awaits a restore or an import.
 func TestReadSeedBuildsATreeOrReportsAnError(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("seed.yaml", []byte("a: 1\nb/c: four\n"), 0o600); err != nil {
@@ -97,11 +101,13 @@ func TestReadSeedBuildsATreeOrReportsAnError(t *testing.T) {
 		case err != nil && (tc.wantErr == "" || !strings.Contains(err.Error(), tc.wantErr)):
 			t.Errorf("%s: the error is %q, want %q", tc.name, err, tc.wantErr)
 		case err == nil && seed.Tree.Len() != tc.znodes:
-			t.Errorf("%s: the seed has %d znodes, want %d", tc.name, seed.Tree.Len(), tc.znodes)
+			t.Errorf("%s: readSeed() succeeded with %d znodes, want %d znodes and the error %q", tc.name, seed.Tree.Len(), tc.znodes, tc.wantErr)
 		}
 	}
 }
 
+// A member with existing data logs that it ignores HOLT_SEED. The line is a warning with advice if the tree has none of
+// the seed's top-level keys. It is only an info otherwise, or if the seed is empty, invalid or a pipe.
 func TestIgnoredSeedWarnsOnlyIfTheTreeHasNoneOfItsKeys(t *testing.T) {
 	t.Parallel()
 	data := "HOLT_DATA_DIR=" + filepath.Join(t.TempDir(), "data")

@@ -2,6 +2,8 @@ package member
 
 import "testing"
 
+// The limits on bytes in flight and on connections are derived from the memory and the open file limit. A configured
+// MaxBytesInFlight takes precedence.
 func TestAdmissionLimitsFollowMemoryAndTheFileLimit(t *testing.T) {
 	for _, row := range []struct {
 		files, memory     uint64

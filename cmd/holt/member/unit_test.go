@@ -43,7 +43,7 @@ func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 		t.Errorf("WatchdogSec is %v, want at least 20 times the status interval of %v", watchdog, statusEvery)
 	}
 	if value("Type") != "notify" || value("RestartPreventExitStatus") != "2" {
-		t.Error("the unit lacks Type=notify or RestartPreventExitStatus=2")
+		t.Errorf("the unit has Type=%s and RestartPreventExitStatus=%s, want notify and 2", value("Type"), value("RestartPreventExitStatus"))
 	}
 	// tests/dist runs the manual's settings under this unit, but only in the long tier.
 	for key, want := range map[string]string{
@@ -59,7 +59,7 @@ func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 	}
 	files, err := strconv.ParseUint(value("LimitNOFILE"), 10, 64)
 	if err != nil || files < defaults().demand(0, 0).files {
-		t.Errorf("LimitNOFILE is %d (%v), want enough for the default settings", files, err)
+		t.Errorf("LimitNOFILE is %d (%v), want at least the %d that the default settings need", files, err, defaults().demand(0, 0).files)
 	}
 
 	self, err := os.Executable()

@@ -143,7 +143,7 @@ func (c *kerberosClient) begin(t testing.TB, s *Server) (_ login.SASLMechanism, 
 	var token gssapi.WrapToken
 	err := token.Unmarshal(step.Token, true)
 	if signed, _ := token.Verify(c.wrapKey, keyusage.GSSAPI_ACCEPTOR_SEAL); err != nil || !signed || token.Payload[0] != noSecurityLayer || step.Valid != nil {
-		t.Fatalf("the step %+v is not a signed offer: %v", step, err)
+		t.Fatalf("Step() = %+v (decoding error %v, signed: %t), want a signed offer of no security layer and no login yet", step, err, signed)
 	}
 	return e, step.Token
 }
@@ -177,6 +177,7 @@ func TestKerberosLoginProvesTheNameInTheTicket(t *testing.T) {
 	}
 }
 
+// A client from another Kerberos realm logs in under its full principal, even with RemoveHost and RemoveRealm.
 func TestAClientOfATrustedRealmKeepsItsWholeName(t *testing.T) {
 	s := newRealm(t).server
 	s.cfg.Names = Names{RemoveHost: true, RemoveRealm: true}
@@ -188,6 +189,7 @@ func TestAClientOfATrustedRealmKeepsItsWholeName(t *testing.T) {
 	}
 }
 
+// A login succeeds if the client's last token, a GSSAPI wrap token, has its body rotated by the count in its header.
 func TestARotatedWrapTokenIsAccepted(t *testing.T) {
 	c := newKafkaClient()
 	e, _ := c.begin(t, newRealm(t).server)
@@ -200,7 +202,7 @@ func TestARotatedWrapTokenIsAccepted(t *testing.T) {
 	}
 }
 
-func TestBadTicketsAreRejected(t *testing.T) {
+func TestInvalidTicketsAndAuthenticatorsAreRejectedWithAReason(t *testing.T) {
 	s := newRealm(t).server
 	const beyondSkew = MaxClockSkew + time.Minute
 	weakKey := testKey(serviceName, 1, etypeID.RC4_HMAC)
@@ -309,7 +311,8 @@ func TestReplayedKerberosExchangesAreRejected(t *testing.T) {
 	wantRejection(t, "replayed at another member", e, last, "not signed")
 }
 
-// No token causes a panic, and no authenticator changes the name that the ticket proves.
+// No token causes a panic, logs in by itself or passes the signature check with a forged payload. No authenticator
+// changes the name that the ticket proves.
 func FuzzKerberosTokens(f *testing.F) {
 	s, c := newRealm(f).server, newKafkaClient()
 	f.Add(c.firstToken())
@@ -330,7 +333,7 @@ func FuzzKerberosTokens(f *testing.F) {
 		}
 		e := s.Begin()
 		if step, err := e.Step(c.firstToken()); err == nil && step.Name != "kafka/b1@"+localRealm {
-			t.Errorf("the authenticator changes the name to %q", step.Name)
+			t.Errorf("the authenticator changes the name to %q, want that of the ticket", step.Name)
 		}
 		_, _ = e.Step(nil) // Signing with the client's subkey must not panic.
 	})

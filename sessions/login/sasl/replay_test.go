@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// While one client floods the replay cache with logins, the cache stays within its limit, rejects every replay and
+// accepts the logins of other clients. Expired entries are removed.
 func TestAFullReplayCacheAdmitsNoReplayAndLocksOutNoOtherClient(t *testing.T) {
 	type accepted struct {
 		client, authenticator string

@@ -40,6 +40,7 @@ var shortNames = [][3]string{
 	{`RULE:[1:$1]s/.*//`, "ann@A.COM", ""},
 }
 
+// Kerberos auth_to_local rules turn each principal of shortNames into the listed user name, or reject it.
 func TestRulesGiveTheShortName(t *testing.T) {
 	for _, tt := range shortNames {
 		rules, err := ParseRules(tt[0])
@@ -53,6 +54,8 @@ func TestRulesGiveTheShortName(t *testing.T) {
 	}
 }
 
+// A user name keeps the host and the realm of its principal unless RemoveHost or RemoveRealm is set. A principal whose
+// only component contains a slash is rejected.
 func TestTheHostAndRealmAreAppendedUnlessRemoved(t *testing.T) {
 	for want, names := range map[string]Names{
 		"hdfs/nn1@A.COM": {}, "hdfs@A.COM": {RemoveHost: true}, "hdfs/nn1": {RemoveRealm: true}, "hdfs": {RemoveHost: true, RemoveRealm: true},

@@ -24,7 +24,7 @@ func TestBidirectionalControlCharactersAreEscapedOnlyOnATerminal(t *testing.T) {
 				}
 			}
 			if out.Len() == 0 {
-				t.Error("a flush wrote nothing")
+				t.Errorf("after unbuffered writes to a %T, the output is empty, want it written before EscapingDirection returns", under)
 			}
 			return nil
 		})

@@ -27,6 +27,8 @@ func TestEveryErrorCodeHasAdvice(t *testing.T) {
 	}
 }
 
+// FormatError prints a client error with its path, code and advice, and keeps the text that wrapping or joined errors
+// add. A cancelled request is shown as interrupted.
 func TestFormatErrorKeepsTheTextAroundAClientsError(t *testing.T) {
 	missing := LocalProblem("no_node", "/a", "it does not exist")
 	interrupted := &client.Error{Op: "kill", Cause: context.Canceled}

@@ -16,7 +16,7 @@ func TestParseMomentAcceptsZxidsDurationsAndTimestamps(t *testing.T) {
 		"2026-03-01T01:00:00.5+01:00": "2026-03-01T00:00:00.500Z", "-1": "", "-5m": "2026-03-10T11:55:00.000Z", "0x1f": "31", "d": "", "2026-03-01": "2026-03-01T00:00:00.000Z", "": "",
 	} {
 		if got, err := ParseMoment("--at", text, now); got != want || (err != nil) != (want == "") {
-			t.Errorf("%q gives %q, %v; want %q", text, got, err, want)
+			t.Errorf("ParseMoment(%q) = %q, %v; want %q, or an error if that is empty", text, got, err, want)
 		}
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"holt/httpapi/client/clienttest"
 )
 
-// A child process logs in like its parent, even in another directory and even if the password was typed.
+// With the variables from ConnectionEnv, a child logs in like its parent, even in another directory or if the password
+// was typed. A password from a file is not put in the environment, and another --user does not inherit the password.
 func TestAChildInheritsTheLogin(t *testing.T) {
 	for name, passwordFile := range map[string]string{"from a file": "password", "typed": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -50,6 +51,8 @@ func TestAChildInheritsTheLogin(t *testing.T) {
 	}
 }
 
+// A token given in place of a file name, or a password within an endpoint's URL, is a usage error that does not repeat
+// the secret.
 func TestErrorsDoNotQuoteAMisplacedCredential(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()

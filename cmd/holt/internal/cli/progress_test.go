@@ -40,6 +40,6 @@ func TestAPipeIsNoTerminal(t *testing.T) {
 	defer r.Close()
 	defer w.Close()
 	if isTerminal(w) || isTerminal(new(bytes.Buffer)) {
-		t.Error("isTerminal() = true for a pipe or a buffer, want false")
+		t.Errorf("isTerminal() = %t for a pipe and %t for a buffer, want false for both", isTerminal(w), isTerminal(new(bytes.Buffer)))
 	}
 }

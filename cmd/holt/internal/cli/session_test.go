@@ -49,9 +49,9 @@ func TestDefaultSessionName(t *testing.T) {
 	}
 }
 
-// If an older cluster rejects session names, OpenSession retries without the default name, but never without a name
-// that the user chose. The server accepts any session without a name, so a success shows that there was a second
-// attempt.
+// If a cluster of an older release rejects session names, OpenSession retries without the default name. It does not
+// after another error, or if the user chose the name. The test's server accepts any session without a name, so a
+// success shows that there was a second attempt.
 func TestADefaultNameIsDroppedOnlyIfItCausedTheRefusal(t *testing.T) {
 	for _, tt := range []struct {
 		status  int

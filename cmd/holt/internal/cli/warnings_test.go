@@ -10,6 +10,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// The client's log handler prints each warning as one "holt: warning:" line with its attributes and without control
+// characters. It drops info messages.
 func TestClientWarningsArePlainLines(t *testing.T) {
 	var stderr strings.Builder
 	logger := slog.New(newWarningHandler(&stderr))

@@ -6,7 +6,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestStatusExplainsWhatHoldsTheClusterVersion(t *testing.T) {
+func TestStatusExplainsWhyTheClusterVersionHasNotBeenRaised(t *testing.T) {
 	member := func(id string, version int, manual bool) wire.MemberReport {
 		return wire.MemberReport{Member: wire.Member{ID: id}, Reachable: true, MaxClusterVersion: version, ManualUpgrade: manual}
 	}

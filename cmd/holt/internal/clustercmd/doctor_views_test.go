@@ -50,7 +50,7 @@ func TestTheDoctorMergesTheFindingsOfSeveralEndpoints(t *testing.T) {
 	}
 }
 
-func TestTheDoctorNamesAFailedEndpointOnce(t *testing.T) {
+func TestDescribeFailureAddsTheEndpointURLOnlyIfTheErrorLacksIt(t *testing.T) {
 	const url = "http://127.0.0.1:1"
 	for detail, want := range map[string]string{
 		"no response from " + url: "no response from " + url + " (no_leader)",

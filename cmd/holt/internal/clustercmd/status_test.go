@@ -10,6 +10,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// clusterProblems reports a missing leader, and a member that is unreachable, not ready, not yet a voter, more than
+// 1000 transactions behind or short of disk space. The status table has four lines in each case.
 func TestClusterProblemsDescribesUnhealthyMembers(t *testing.T) {
 	member := func(id string, change func(*wire.MemberReport)) wire.MemberReport {
 		m := wire.MemberReport{Member: wire.Member{ID: id, Voter: true}, Reachable: true, Ready: true}
@@ -42,6 +44,8 @@ func TestClusterProblemsDescribesUnhealthyMembers(t *testing.T) {
 	}
 }
 
+// When the quorum is lost, holt status says only once that writes fail, and omits the quorum finding and the cause
+// no_quorum that would repeat it. It still prints the other findings and one hint to run holt doctor.
 func TestStatusWithoutAQuorumGivesEachCauseOnce(t *testing.T) {
 	report := &wire.ClusterReport{Name: "m1", Members: []wire.MemberReport{
 		{Member: wire.Member{ID: "m1", Voter: true}, Reachable: true, Ready: true, Unhealthy: "no_quorum"},
@@ -88,6 +92,8 @@ func TestAgesAndSizesAreFormattedWithUnits(t *testing.T) {
 	}
 }
 
+// If a member reports that its peers belong to another cluster, holt status names that cause and does not call the
+// peers unreachable.
 func TestStatusDoesNotCallMembersOfAnotherLineageUnreachable(t *testing.T) {
 	for cause, want := range map[string]string{"other_cluster": "serves no clients", "lineage_mismatch": "different clusters"} {
 		report := &wire.ClusterReport{Name: "observer", Members: []wire.MemberReport{
@@ -95,7 +101,7 @@ func TestStatusDoesNotCallMembersOfAnotherLineageUnreachable(t *testing.T) {
 			{Member: wire.Member{ID: "observer", Observer: true}, Reachable: true, Ready: true, Unhealthy: cause},
 		}}
 		if got := strings.Join(clusterProblems(report), "; "); !strings.Contains(got, want) || strings.Contains(got, "reach") {
-			t.Errorf("with %s, the problems are %q, want only one with %q", cause, got, want)
+			t.Errorf("with %s, the problems are %q, want %q and no mention of unreachable members", cause, got, want)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// holt top sums each client's rates and connections over the members, takes its highest load, and counts its sessions
+// and a repeated report once. It sorts by the chosen column, and names busy pools and members without a report.
 func TestTopAddsUpTheMembersReports(t *testing.T) {
 	a := &wire.Clients{Member: "a", Pools: []wire.Pool{{Name: "streams", InUse: 90, Limit: 100}, {Name: "requests", InUse: 1, Limit: 100}}, Clients: []wire.Client{
 		{Client: "10.0.0.1", Load: 0.5, Pool: "bytes", Connections: 3, Sessions: 7, RequestRate: 1},

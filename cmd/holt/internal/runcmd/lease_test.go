@@ -29,12 +29,14 @@ func (c lateInterrupt) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
+// If the program exits with status 130 before Ctrl-C has cancelled holt's context, runProgram waits for the
+// cancellation and reports an interrupt.
 func TestCtrlCIsNoticedWhenTheProgramDiesFromItFirst(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	interrupted, err := runProgram(lateInterrupt{ctx, cancel}, shellArgs("exit 130"), os.Environ(), nil, 0, nil)
 	if !interrupted {
-		t.Fatalf("runProgram did not report an interrupt: %v", err)
+		t.Fatalf("runProgram() = false, %v, want true for an interrupt", err)
 	}
 	if ctx.Err() == nil {
 		t.Error("runProgram returned before holt's own signal arrived, so a calling script would continue")
@@ -55,6 +57,8 @@ func TestRunProgramReturnsCanceledIfASignalArrivedBeforeTheStart(t *testing.T) {
 	}
 }
 
+// If the session is lost while holt waits for a lock, and --wait expires while it opens a new one, the error still
+// gives the cause of the loss and is not an unknown outcome.
 func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
 	t.Parallel()
 	server := clienttest.New()
@@ -75,6 +79,6 @@ func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
 	}
 	_, _, err = new(runFlags).acquireLease(t.Context(), c, leaseRequest{acquire: acquire, wait: new(time.Second), retry: true})
 	if err == nil || !strings.Contains(cli.FormatError("lock", err), cause) || cli.ExitCode(err) == cli.ExitUnknown {
-		t.Errorf("acquireLease() = %v, want an error that contains %q", err, cause)
+		t.Errorf("acquireLease() = %v, want an error that contains %q and is not an unknown outcome", err, cause)
 	}
 }

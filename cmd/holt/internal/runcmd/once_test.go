@@ -48,6 +48,8 @@ func TestScheduleAssignsEachCallToOneTime(t *testing.T) {
 	}
 }
 
+// If the CRON_TZ variable names a time zone that differs from the host's at any time of the year, checkZone advises
+// adding it to the schedule, unless the schedule has its own zone.
 func TestScheduleReportsADifferentZoneOfTheCrontab(t *testing.T) {
 	winter := time.Date(2026, time.January, 10, 0, 0, 0, 0, time.UTC)
 	for _, test := range []struct{ schedule, cronZone, want string }{

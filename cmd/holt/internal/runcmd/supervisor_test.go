@@ -12,9 +12,9 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// Ctrl-C can end a program before it cancels holt's context. Here the cancellation never arrives, so every way to run a
-// program must wait for it until interruptWait has elapsed.
-func TestProgramExitDoesNotOvertakeInterrupt(t *testing.T) {
+// Ctrl-C can end a program before it cancels holt's context. runProgram, shellRunner.run and runService therefore wait
+// for that cancellation. Here it never arrives, so each must wait at least interruptWait.
+func TestProgramRunnersWaitForHoltsOwnInterruptAfterASignalEndsTheProgram(t *testing.T) {
 	signalled, stop := cli.NotifyContext(t.Context(), syscall.SIGUSR1)
 	defer stop()
 	if err := syscall.Kill(syscall.Getpid(), syscall.SIGUSR1); err != nil {

@@ -87,7 +87,8 @@ func (d *watchedDocument) poll() bool {
 	return changed
 }
 
-// The filter reports every change of a document, except keys that appear or vanish only as the parents of a lock.
+// The filter of watch --document reports every change of a document, except keys that appear or vanish only because
+// they are the parent znodes of a lock.
 func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 	for _, scenario := range []string{ // A step that must be reported ends with an exclamation mark.
 		"lock locks/a; lock locks/b; rm locks/a; rm locks/b; rm locks",
@@ -122,6 +123,8 @@ func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 	}
 }
 
+// A key whose value is null, {} or "" looks like a mapping while a lock's container exists below it. watch --document
+// reports no change when that container is deleted.
 func TestDocumentFilterIgnoresTheEndOfALockThatHidAValue(t *testing.T) {
 	for _, value := range []string{"null", "{}", `""`} {
 		d := newWatchedDocument(t, `{"a": `+value+"}")
@@ -134,6 +137,8 @@ func TestDocumentFilterIgnoresTheEndOfALockThatHidAValue(t *testing.T) {
 	}
 }
 
+// If a new empty key is deleted while the filter of watch --document checks whether it belongs to a lock, the filter
+// reads the document again and reports it once, without that key.
 func TestDocumentFilterReadsAgainIfAnEmptyKeyVanishes(t *testing.T) {
 	for _, step := range []string{"lock gone", "set gone"} {
 		d := newWatchedDocument(t, "value: 1")
@@ -150,6 +155,8 @@ func TestDocumentFilterReadsAgainIfAnEmptyKeyVanishes(t *testing.T) {
 	}
 }
 
+// With 200 empty keys that could belong to locks, the filter of watch --document sends at most four requests for the
+// first version, and at most two for each later one.
 func TestDocumentFilterNeedsNoRequestForEachKey(t *testing.T) {
 	d := newWatchedDocument(t, "value: 1")
 	for i := range 100 {

@@ -94,8 +94,8 @@ func TestWatchExecCoalescesChanges(t *testing.T) {
 	}
 }
 
-// After a reset, each watched path gets a run, which only a later change of that very path replaces. With --restart,
-// only the last change remains.
+// A reset event, which says that the watch has missed changes, queues a run of the command for each watched path. Only
+// a later change of exactly that path replaces the run. With --restart, only the last change remains.
 func TestWatchExecRunsForEachResetPathDespiteLaterChanges(t *testing.T) {
 	for restart, want := range map[bool]string{false: "/c HOLT_ZXID=0;/b HOLT_ZXID=1;/a HOLT_ZXID=3;/c/child HOLT_ZXID=4;", true: "/c/child HOLT_ZXID=4;"} {
 		cmd := &Watch{Paths: []string{"/a", "/b", "/c"}, Restart: restart}

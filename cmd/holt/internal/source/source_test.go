@@ -41,6 +41,8 @@ func encodings(text string) map[string]string {
 	return map[string]string{"plain": text, "BOM": "\ufeff" + text, "CRLF": crlf, "UTF-16LE": string(little), "UTF-16BE": string(big)}
 }
 
+// Parse turns YAML and JSON documents into the expected znodes. The result is the same for UTF-8 with or without a byte
+// order mark, CRLF line endings and UTF-16.
 func TestParseConvertsDocumentsToZnodesInEveryEncoding(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{"empty", "# nothing\n---\n", ""},
@@ -69,6 +71,8 @@ func TestParseConvertsDocumentsToZnodesInEveryEncoding(t *testing.T) {
 	}
 }
 
+// Parse rejects invalid YAML, JSON and properties files, unsupported formats, and aliases that expand beyond the
+// limits. The error names the problem, and usually its line.
 func TestParseReportsMistakes(t *testing.T) {
 	bomb := func(first, format string) string {
 		lines := []string{"a0: &a0 " + first}
@@ -145,6 +149,8 @@ end=1\`
 	}
 }
 
+// Parse warns about valid text that its author probably meant differently, such as an unquoted password that YAML reads
+// as an anchor. A warning never contains the secret value, and similar harmless text gives none.
 func TestParseWarnsOfLikelyMisreadings(t *testing.T) {
 	for _, tt := range []struct{ file, text, want string }{
 		{"f", "a: 1\npassword: &s3cret\nb: 2", "line 2: the value is empty, because &"},
@@ -164,7 +170,7 @@ func TestParseWarnsOfLikelyMisreadings(t *testing.T) {
 	} {
 		tree, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root, document.Options{})
 		if err != nil {
-			t.Fatalf("Parse(%q) = %v", tt.text, err)
+			t.Fatalf("Parse(%q) = %v, want nil", tt.text, err)
 		}
 		got := strings.Join(tree.Warnings, "\n")
 		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" || strings.Contains(got, "s3cret") {
@@ -173,6 +179,7 @@ func TestParseWarnsOfLikelyMisreadings(t *testing.T) {
 	}
 }
 
+// Parse rejects a list with more than MaxValues items early: it allocates at most 20 times the size of the input.
 func TestALongListIsRefusedBeforeItIsParsed(t *testing.T) {
 	items := strings.Repeat("1,", 200_000)
 	for _, text := range []string{"[" + items + "1]", "a: [" + items + "]", strings.Repeat("- 1\n", 100_000)} {

@@ -115,6 +115,8 @@ func (d *distantTree) list(t *testing.T, at string, out io.Writer) (roundTrips i
 	return roundTrips, err
 }
 
+// holt ls -R prints the tree in order while it sends requests concurrently: on average at least six per round trip, or
+// two with --at. It stays below a member's limit of concurrent tree reads.
 func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
 	for name, fanOut := range map[string][]int{
 		"many parents":     {500, 1},
