@@ -226,6 +226,8 @@ func TestMemoryStaysFlatWhileAMillionZnodesAreUploaded(t *testing.T) {
 	}
 }
 
+// A write succeeds while the S3 server leaves a backup's request unanswered. Once that server closes the connection, the
+// metrics show a failed backup and no successful one.
 func TestAnUnresponsiveBucketBlocksNoWriteAndCountsAsAFailedBackup(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // It accepts connections and never responds.

@@ -423,10 +423,11 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 	name, _ := newest()
 	runSnapshot(t, 0, "verify", name)
 	if s := readBackup(t, name); s.Tree.Get(znode.MustPath("/a")).Data() != "3" {
-		t.Error("the newest backup lacks the last write to /a")
+		t.Errorf("in the newest backup, /a holds %q, want the last value, 3", s.Tree.Get(znode.MustPath("/a")).Data())
 	}
 	if m.Metric("holt_backup_last_success_timestamp_seconds") < float64(time.Now().Add(-time.Minute).Unix()) || m.Metric("holt_backup_failures_total") != 0 {
-		t.Error("the backup metrics show a failure or no success in the last minute, want a recent success and no failures")
+		t.Errorf("the last successful backup was at Unix time %.0f and %v failed, want a success in the last minute and no failures",
+			m.Metric("holt_backup_last_success_timestamp_seconds"), m.Metric("holt_backup_failures_total"))
 	}
 }
 
@@ -447,9 +448,9 @@ func TestAMemberWithDataStartsWithoutItsBackupDirectory(t *testing.T) {
 	o.awaitBackup(m.Env["HOLT_BACKUP_DIR"])
 }
 
-// The log and holt doctor report the unmounted share. The member does not recreate the backup directory on the local
-// disk, and resumes its backups when the share returns. The share is mounted late, over a directory that already has
-// backups. A bind mount does not even change the device.
+// When the file system that holds the backups is unmounted, the log and holt doctor report it. The member does not
+// recreate the backup directory on the local disk, and resumes its backups after a remount. The share is hard to detect:
+// it is a bind mount from the same device, first mounted after the member has started.
 func TestAnUnmountedBackupShareIsReported(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -505,7 +506,7 @@ func TestARestoreReinstatesOrWarnsAboutRemovedPolicies(t *testing.T) {
 }
 
 // With HOLT_AWAIT_DATA, users, policies and quotas can be managed, but reads get 503 and no backup file is written until
-// a restore. The chart's hook applies the access file to a new cluster, and helm waits for it.
+// a restore. This matters because the Helm chart applies the access file before the data can be restored.
 func TestAClusterThatAwaitsDataCanBeAdministered(t *testing.T) {
 	t.Parallel()
 	m, backups := bin.NewMember(t, "m1"), t.TempDir()

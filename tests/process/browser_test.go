@@ -151,7 +151,7 @@ func TestABrowsersEventSourceMissesNothing(t *testing.T) {
 	messages := 0
 	for _, s := range r.Steps {
 		if s.Kind == properties.Reset {
-			t.Errorf("the stream was reset although the history was long enough: %v", s)
+			t.Errorf("the stream was reset although the event buffer was large enough: %v", s)
 		}
 		if s.Kind == properties.Message {
 			messages++

@@ -125,6 +125,8 @@ func (s *credentialSender) sendEverywhere(token string) {
 	})
 }
 
+// Passwords, tokens and JWTs are sent in the right and wrong fields of HTTP and ZooKeeper requests. None appears in a
+// response, the logs, the history, an export, the session list, the metrics or the diagnostic bundle.
 func TestCredentialsDoNotLeakIntoAnyOutput(t *testing.T) {
 	t.Parallel()
 	key := jwttest.NewKey("k")

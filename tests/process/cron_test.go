@@ -10,8 +10,8 @@ import (
 	"holt/tests/harness"
 )
 
-// Three hosts call holt once in every period while members are killed and restarted, the leader as well as followers.
-// A quorum is up throughout, so the job must run exactly once per period.
+// Three hosts call holt once in every period while leaders and followers are killed and restarted. Each round of calls
+// runs the job, and no two runs start less than 90% of a period apart.
 func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 	t.Parallel()
 	const period, hosts, killEvery = time.Second, 3, 4

@@ -84,8 +84,9 @@ func TestAFlippedEntryTypeDoesNotEraseALock(t *testing.T) {
 	}
 }
 
-// The damaged member starts together with one that lags, so it either leads and supplies that member with entries or a
-// snapshot, or exits. raftfsm's TestAFlippedBitIsRefusedOrHarmless tries many more bits without processes.
+// After a random bit is flipped in one member's data directory, the other members still serve the acknowledged tree. The
+// damaged member first runs with only a lagging member, and must either bring it up to date or exit and name the file.
+// raftfsm's TestAFlippedBitIsRefusedOrHarmless tries many more bits without processes.
 func TestAFlippedBitReachesNoOtherMember(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536", "HOLT_HEARTBEAT": "200ms"}).Start()

@@ -11,9 +11,9 @@ import (
 	"holt/tests/tier"
 )
 
-// The release of version 8 keeps checksums that it does not understand, and invalidates some of them when it readdresses a
-// directory. Nothing that it does may look like damage afterwards. One member runs that release until the end, which keeps
-// the cluster version from being raised.
+// holt check finds no damage after members switch between this release and the release of cluster version 8, or after
+// either release runs holt readdress. The older release does not maintain checksums. Once all members run this release,
+// the cluster version rises to 9, and the older release refuses the data directory.
 func TestChecksumsSurviveAReturnToThePreviousRelease(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

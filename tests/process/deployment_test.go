@@ -211,6 +211,8 @@ func deploy(tb testing.TB, size int, followMembers bool) float64 {
 // maxRequestGrowth bounds the factor by which the requests grow for ten times the instances.
 const maxRequestGrowth = 15
 
+// Instances of an application use the Go client's recipes while each member restarts and each instance is replaced.
+// Forty instances may send at most maxRequestGrowth times as many requests as four, not counting periodic requests.
 func TestRequestsOfARollingDeploymentGrowLinearly(t *testing.T) {
 	t.Parallel()
 	var small, large float64

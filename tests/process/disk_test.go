@@ -78,7 +78,7 @@ func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 		return err == nil
 	})
 	if m.Pid != pid || m.Ended() {
-		t.Error("the member did not recover by itself")
+		t.Errorf("after space was freed, the member has PID %d (exited: %t), want process %d to be still running", m.Pid, m.Ended(), pid)
 	}
 	if m.Log.Has("client exceeded a quota") {
 		t.Error("the member blamed a client for its full disk")
@@ -106,7 +106,7 @@ func TestADiskThatIsReallyFullLosesNothing(t *testing.T) {
 	t.Cleanup(c.Close)
 	n, err := fill(t.Context(), c, 100_000)
 	if err == nil || n == 0 {
-		t.Fatalf("after %d writes: %v; want an error", n, err)
+		t.Fatalf("filling the disk stopped after %d writes with the error %v, want at least one write and then an error", n, err)
 	}
 	harness.Eventually(t, harness.SettleTime, "the log has the cause", func() bool {
 		return m.Log.Has("no space left") || m.Log.Has("the disk is nearly full")
@@ -131,7 +131,7 @@ func TestADiskThatIsReallyFullLosesNothing(t *testing.T) {
 	for i := range n {
 		z, err := again.Get(t.Context(), fmt.Sprintf("/fill%d", i), client.Local)
 		if err != nil || !bytes.Equal(z.Data, fillData(i)) {
-			t.Fatalf("write %d of %d was acknowledged and is lost: %v", i, n, err)
+			t.Fatalf("after %d writes and a restart, Get(/fill%d) failed or returned other data (error: %v), want %.20q", n, i, err, fillData(i))
 		}
 	}
 	if _, err := again.Get(t.Context(), "/more", client.Local); err != nil {

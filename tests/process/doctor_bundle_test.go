@@ -137,7 +137,8 @@ func TestWithoutASuperuserAnACLHidesThePathOfAFinding(t *testing.T) {
 	}
 }
 
-// Two voters cause a warning, so the archive must also be complete when the exit status is not 0.
+// holt doctor --bundle writes a readable archive to "-" or /dev/stdout, even if it exits with a warning. The findings go
+// to standard error, and do not corrupt the archive when both outputs are merged.
 func TestABundleCanGoToStandardOutput(t *testing.T) {
 	t.Parallel()
 	leader := bin.NewCluster(t, 2, nil).Start().Leader()

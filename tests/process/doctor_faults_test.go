@@ -107,6 +107,8 @@ func TestDoctorGuidesThroughAStuckMember(t *testing.T) {
 	l.end()
 }
 
+// On an isolated follower, holt doctor reports the lost quorum. On the leader, it reports that follower as unreachable.
+// Both findings clear when the partition heals.
 func TestDoctorShowsBothSidesOfAPartition(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -166,6 +168,7 @@ func TestDoctorReportsThatManySessionsHaveExpired(t *testing.T) {
 	o.awaitCleared("session_expiry")
 }
 
+// With two voters and an observer, holt doctor advises holt cluster promote, and that command clears the warning.
 func TestDoctorAdvisesThePromotionOfAnObserver(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -130,6 +130,7 @@ func TestDoctorGuidesThroughTheLossOfAMember(t *testing.T) {
 	o.awaitCleared("fault_tolerance", "member_unreachable", "member_lagging", "quorum")
 }
 
+// On a member that has been removed from its cluster, the only finding of holt doctor is the removal itself.
 func TestARemovedMemberDoesNotReportALostLeader(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -142,6 +143,9 @@ func TestARemovedMemberDoesNotReportALostLeader(t *testing.T) {
 	}
 }
 
+// With two of three members dead, holt doctor reports the lost quorum and saves a bundle, even after the survivor
+// restarts. If logins are required, a monitoring user's token works only until that restart, but the superuser still can
+// log in.
 func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

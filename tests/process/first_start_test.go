@@ -62,8 +62,9 @@ func clusterOf(t *testing.T, m *harness.Member) (cluster wire.Cluster) {
 	return cluster
 }
 
-// Ephemeral creates over HTTP and ZooKeeper's protocol, a lock and a read of the seeded document get the right result at
-// the first attempt. The quorum starts in a random order, and some members restart.
+// Once a new cluster has opened a session, ephemeral creates over both protocols, a lock and a read of the HOLT_SEED
+// document get the right result at the first attempt. Only a majority of the members runs. They start in a random order,
+// and some restart.
 func TestANewClusterNeedsNoRetriesOnceItOpensSessions(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.SeedRange(t, harness.Size[uint64](2, 8)) {
@@ -172,6 +173,8 @@ func startMixedClusters(t *testing.T, build func() (*harness.Binary, error), ver
 	return older
 }
 
+// If one member starts with a different HOLT_CLUSTER, another member logs the likely typo and the remedy. All become
+// ready after the misconfigured member is wiped and corrected.
 func TestAMistypedClusterListIsExplained(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)

@@ -258,6 +258,8 @@ func idleGoroutines(t *testing.T, m *harness.Member) float64 {
 	return least
 }
 
+// A PUT of a value that is one byte too large gets 413 with the limit and the size. The connection then serves another
+// request.
 func TestTooLargeNamesTheLimitAndKeepsTheConnection(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "x").Start().Ready()
@@ -289,6 +291,6 @@ func TestTooLargeNamesTheLimitAndKeepsTheConnection(t *testing.T) {
 	_, _ = io.Copy(io.Discard, res.Body)
 	fmt.Fprint(nc, "GET /v1/znodes HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if res, err = http.ReadResponse(r, nil); err != nil || res.StatusCode != http.StatusOK {
-		t.Errorf("the next request on the connection did not return 200 (error: %v)", err)
+		t.Errorf("the next request on the connection returned %+v, %v, want status 200", res, err)
 	}
 }

@@ -56,7 +56,8 @@ func TestMembersAreKnownByHostName(t *testing.T) {
 	c.Equal()
 }
 
-// The survivors have never campaigned, so they need new connections to each other.
+// After the members' host names stop resolving and the leader is killed, the other two still elect a leader and accept a
+// write. The election needs new connections between them.
 func TestALeaderIsReplacedWhileNamesDoNotResolve(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -71,6 +71,6 @@ func TestTheBrowserHowTo(t *testing.T) {
 	run[bool](p, `fetch(holt + "/v1/znodes/forged", {method: "POST", mode: "no-cors"}).finally(() => document.getElementById("config").textContent = "sent"); true`)
 	shows("sent")
 	if _, err := m.Client().Get(t.Context(), "/forged", client.Linearizable); !errors.Is(err, client.NoNode) {
-		t.Errorf("a foreign page created a znode: %v", err)
+		t.Errorf("after a POST from a foreign origin, Get(/forged) = %v, want no_node", err)
 	}
 }

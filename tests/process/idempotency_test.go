@@ -240,7 +240,7 @@ func TestConcurrentWritesWithOneKeyApplyOnce(t *testing.T) {
 			wg.Go(func() {
 				var err error
 				if responses[n], err = w.attempt(c.Members[n%len(c.Members)], write, harness.SettleTime); err != nil {
-					t.Errorf("sending the write: %v", err)
+					t.Errorf("round %d: request %d failed: %v", round, n, err)
 				}
 			})
 		}
@@ -255,7 +255,7 @@ func TestConcurrentWritesWithOneKeyApplyOnce(t *testing.T) {
 			}
 		}
 		if original != 1 {
-			t.Errorf("%d responses are not marked as replayed, want 1", original)
+			t.Errorf("round %d: %d responses are not marked as replayed, want 1", round, original)
 		}
 	}
 	if children := childrenOf(t, c, "/"); len(children) != 10 {

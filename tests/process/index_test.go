@@ -12,6 +12,7 @@ import (
 	"holt/tests/tour"
 )
 
+// docs/README.md has a table row for every other page in its directory.
 func TestEveryPageIsInTheIndex(t *testing.T) {
 	index := readFile(t, "docs/README.md")
 	for _, page := range allPages(t) {

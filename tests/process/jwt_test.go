@@ -70,7 +70,8 @@ func TestSubcommandsLogInWithAJWT(t *testing.T) {
 	}
 }
 
-// Each JWT expires while every waiting subcommand has a request open with it.
+// Long-running subcommands keep working in the same sessions while their token file is replaced ten times and each old
+// JWT expires. The member ends the stream of curl, which cannot replace its JWT.
 func TestWaitingCommandsSurviveTenJWTRotations(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -62,7 +62,8 @@ func TestALeaderWhoseLargePacketsAreLostGivesUpLeadership(t *testing.T) {
 	awaitHandover(t, leader, follower)
 }
 
-// The handover needs followers that are measurably fast, and therefore a machine that is not overloaded.
+// If only the leader's disk syncs are slow, another member becomes the leader. The test is not parallel, because the
+// followers must be measurably faster.
 func TestALeaderWithTheOnlySlowDiskHandsOver(t *testing.T) {
 	tier.Long(t)
 	needs.Program(t, "strace")

@@ -14,8 +14,9 @@ import (
 	"holt/tests/tier"
 )
 
-// Each program uses its library in the customary way, and prints one line for each scenario: two compare-and-swaps with
-// one ETag, a session's life, a long poll with an old and a current ETag, and a resumed stream.
+// Programs that use common HTTP libraries get the expected results from two compare-and-swaps with one ETag, a session
+// from opening to closing, long polls, and a resumed stream of non-ASCII text. The two EventSource libraries run only
+// the stream.
 func TestCommonHTTPLibraries(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

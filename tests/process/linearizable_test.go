@@ -252,6 +252,8 @@ func checkLinearizable(t *testing.T, ops []porcupine.Operation) {
 	}
 }
 
+// The model of a znode that the linearizability tests use rejects a stale read and a successful write at an old version.
+// It accepts a fresh read, an old value read during the write, and a write with an unknown outcome.
 func TestTheRegisterModelRejectsStaleReadsAndWrites(t *testing.T) {
 	at := func(call, end int64, a registerOp, o registerResult) porcupine.Operation {
 		return porcupine.Operation{Input: a, Output: o, Call: call, Return: end}

@@ -154,12 +154,14 @@ func testLockSurvivesKill(t *testing.T, victim func(c *harness.Cluster) *harness
 	wantExitStatus(t, cmd, 5)
 }
 
-// The killed member is the one to which holt lock is connected.
+// A command under holt lock keeps running for longer than its session timeout after the member at its first endpoint is
+// killed.
 func TestALockSurvivesTheLossOfTheHoldersMember(t *testing.T) {
 	testLockSurvivesKill(t, func(c *harness.Cluster) *harness.Member { return c.Members[0] })
 }
 
-// Only the leader knows when the holder's session was last renewed.
+// A command under holt lock keeps running for longer than its session timeout after the leader is killed, although only
+// that leader knew when the session was last renewed.
 func TestALockSurvivesTheLossOfTheLeader(t *testing.T) {
 	testLockSurvivesKill(t, (*harness.Cluster).Leader)
 }

@@ -146,7 +146,7 @@ func TestTheHealthyScenarioFeedsEveryAlert(t *testing.T) {
 	}
 }
 
-// Every aggregation in an alert groups by namespace and job, and every dashboard query filters by both.
+// Every "by" or "on" clause in an alert begins with namespace and job, and every dashboard query filters by both.
 func TestQueriesKeepClustersApart(t *testing.T) {
 	t.Parallel()
 	for _, q := range alertQueries(t) {
@@ -167,8 +167,8 @@ func TestQueriesKeepClustersApart(t *testing.T) {
 	}
 }
 
-// Each fault is repeated in a job that is not named holt. Its healthy neighbors have the same instances, and either the same
-// job or the same namespace. They must neither hide the alert nor share it.
+// Each failure scenario in alerts_test.yaml fires the same alerts when its job is not named holt and Prometheus also has
+// the series of two healthy clusters. Those have the same instance names, and either the same job or the same namespace.
 func TestAlertsFireBesideHealthyClusters(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

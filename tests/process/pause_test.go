@@ -14,8 +14,8 @@ import (
 	"holt/tests/harness"
 )
 
-// A write with an idempotency key arrives while the member is frozen for 11 seconds. One of three members responds with
-// 503, but a single member applies it. A retry succeeds in both cases.
+// A write with an idempotency key arrives while the member is frozen for 11 seconds. In a cluster of three, the member
+// then responds with 503. In a cluster of one, it applies the write. A retry succeeds in both cases.
 func TestAKeyedWriteSentDuringALongPauseIsRefusedUnlessTheMemberIsAlone(t *testing.T) {
 	t.Parallel()
 	for members, want := range map[int]int{1: http.StatusCreated, 3: http.StatusServiceUnavailable} {
@@ -45,7 +45,7 @@ func TestAKeyedWriteSentDuringALongPauseIsRefusedUnlessTheMemberIsAlone(t *testi
 			time.Sleep(11 * time.Second)
 			m.Signal(syscall.SIGCONT)
 			if status, body := response(); status != want || members > 1 && !strings.Contains(body, "long pause") {
-				t.Errorf("the write that waited got %d %s, want %d", status, body, want)
+				t.Errorf("the write sent during the pause got %d %s, want %d (a 503 must mention the long pause)", status, body, want)
 			}
 			harness.Eventually(t, harness.SettleTime, "a retry succeeds", func() bool {
 				status, _ := put()()

@@ -381,12 +381,15 @@ func compareRows(t *testing.T, runner rowRunner, rows []permissionRow) {
 	}
 }
 
+// For each HTTP request in routePermissions, a caller with only the listed permissions gets the same result as a
+// superuser, and leaves the same tree.
 func TestEveryRouteWorksWithTheDocumentedPermissions(t *testing.T) {
 	t.Parallel()
 	compareRows(t, runRequests, routePermissions)
 }
 
-// Only the long variant runs all of subcommandPermissions. The short one runs a sample.
+// For each command in subcommandPermissions, a caller with only the listed permissions gets the same result as a
+// superuser, and leaves the same tree. Outside the long tier, only a sample of the commands runs.
 func TestEverySubcommandWorksWithTheDocumentedPermissions(t *testing.T) {
 	t.Parallel()
 	compareRows(t, runScript, slices.DeleteFunc(slices.Clone(subcommandPermissions), func(row permissionRow) bool {
@@ -434,6 +437,7 @@ func TestSubcommandsThatLackAPermissionNameItAndChangeNothing(t *testing.T) {
 	}
 }
 
+// Every operation in openapi.yaml appears in the test table routePermissions.
 func TestEveryRouteHasARowOfPermissions(t *testing.T) {
 	_, paths, _ := strings.Cut(readFile(t, "openapi.yaml"), "\npaths:\n")
 	paths, _, _ = strings.Cut(paths, "\ncomponents:\n")
@@ -460,6 +464,8 @@ func TestEveryRouteHasARowOfPermissions(t *testing.T) {
 	}
 }
 
+// Every subcommand in holt man appears in the test table subcommandPermissions, unless subcommandsWithoutRows exempts
+// it.
 func TestEverySubcommandHasARowOfPermissions(t *testing.T) {
 	page, err := bin.Command(t.Context(), "man").Output()
 	headings := regexp.MustCompile(`(?m)^\.SS holt((?: [a-z][\w\\-]*)+)`).FindAllStringSubmatch(string(page), -1)

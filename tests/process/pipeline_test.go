@@ -235,6 +235,8 @@ const (
 	maxMemoryGrowth = 96 << 20
 )
 
+// While one pipeline overwrites a znode millions of times, the member's resident memory grows by at most maxMemoryGrowth
+// after the first third of the writes. Every write is acknowledged in order.
 func TestMemoryDoesNotGrowWithTheNumberOfPipelineLines(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -131,7 +131,9 @@ func shortenWait(r *http.Request) {
 	}
 }
 
-// Three copies of each recipe run while members lag and restart, long polls time out and responses are lost.
+// Three copies of each shell recipe in the manual run while members lag and restart, long polls time out and responses
+// are lost. Each increment counts once, lock holders and leaders do not overlap, each queued item is completed once, and
+// followed values only move forward.
 func TestShellRecipesKeepTheirInvariantsUnderFaults(t *testing.T) {
 	tier.Integration(t)
 	const copies = 3
@@ -262,6 +264,8 @@ func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
 	}
 }
 
+// The manual's shell functions increment and add_one add 1 to a stored integer. For other text, they fail and leave the
+// znode unchanged.
 func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -308,6 +312,7 @@ func manualText(t *testing.T, page, pattern string) string {
 	return match[1]
 }
 
+// docs/instances.sh prints the list of instances once, and does not repeat it when a long poll times out.
 func TestInstancesScriptPrintsNothingWhenItsPollTimesOut(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -346,6 +351,8 @@ func TestRecipeFunctionsKeepEncodedPathsAndTheCallersVariables(t *testing.T) {
 	})
 }
 
+// docs/watch.sh prints each change once across a restart of its member, including a change made while it was
+// disconnected.
 func TestWatchScriptResumesWithoutAGap(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -378,7 +385,9 @@ func TestWatchScriptResumesWithoutAGap(t *testing.T) {
 	}
 }
 
-// The address of the instance is a number that only grows, so the test can detect a stale list.
+// docs/instances.sh prints each new address of a service, and never returns to an earlier one, while a follower is
+// isolated, the leader is killed, and a proxy imitates an older release. It prints an empty list after the service is
+// deleted.
 func TestInstancesScriptSurvivesLagFailoverAndOlderMembers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

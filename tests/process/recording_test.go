@@ -169,11 +169,11 @@ func historyOf(t *testing.T, m *harness.Member, last uint64) []znode.Record {
 	for {
 		message, err := stream.Next()
 		if err != nil {
-			t.Fatalf("reading the history of %s failed after %d transactions: %v", m.Name, len(out), err)
+			t.Fatalf("reading the events of %s failed after %d transactions: %v", m.Name, len(out), err)
 		}
 		s := parseMessage(t, message)
 		if message.Event == "reset" {
-			t.Fatalf("%s has trimmed its history because the test wrote too much", m.Name)
+			t.Fatalf("%s has trimmed its event buffer because the test wrote too much", m.Name)
 		}
 		if message.Event == "message" {
 			out = append(out, znode.Record{Zxid: znode.Zxid(s.Zxid), Events: withParents(eventsOf(t, s))})
@@ -234,7 +234,7 @@ func checkStream(t *testing.T, truth *properties.Truth, f *harness.Follower, fil
 		case properties.Message:
 			messages++
 		case properties.Reset:
-			t.Errorf("%s was reset although the history was long enough: %v", f.Target, s)
+			t.Errorf("%s was reset although the event buffer was large enough: %v", f.Target, s)
 		}
 	}
 	if messages == 0 {
@@ -254,6 +254,8 @@ func lastFor(truth *properties.Truth, filter properties.Filter) znode.Zxid {
 	return 0
 }
 
+// The test helper withParents inserts one NodeChildrenChanged event after the last creation or deletion of a parent's
+// children. A parent that is deleted and recreated gets one for each lifetime.
 func TestWithParentsAddsOneChildEventPerParent(t *testing.T) {
 	event := func(s string) znode.Event {
 		name, path, _ := strings.Cut(s, " ")

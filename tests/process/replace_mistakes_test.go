@@ -12,7 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
-// Two operators, or an operator and a script, replace the same member on different machines.
+// If two servers start with HOLT_REPLACE for the same dead member, one becomes the voter. The other exits with status 2
+// and creates no data directory.
 func TestOnlyOneOfTwoReplacementsTakesTheName(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -24,7 +25,7 @@ func TestOnlyOneOfTwoReplacementsTakesTheName(t *testing.T) {
 		winner, loser = loser, winner
 	}
 	if status := loser.Exit(endTime); status != 2 || !loser.Log.Has("is still running at "+winner.URL) {
-		t.Errorf("exit status %d, want 2 and the URL of the other replacement", status)
+		t.Errorf("the losing replacement exited with status %d, want 2 and a message that names %s", status, winner.URL)
 	}
 	wantNoDataDirectory(t, loser)
 	now := c.Of(c.Members[0], c.Members[1], winner.Ready())
@@ -34,7 +35,8 @@ func TestOnlyOneOfTwoReplacementsTakesTheName(t *testing.T) {
 	}
 }
 
-// The service manager of the old machine starts holt again, with the old data directory and the old addresses.
+// A replaced member that restarts with its old data and addresses is not ready, and logs that it must be stopped. Its
+// replacement remains the voter.
 func TestAReplacedMemberThatRestartsDoesNotTakeItsNameBack(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -145,7 +147,7 @@ func TestAReplacementWithAnUnknownNameIsRefused(t *testing.T) {
 	dead.Wipe()
 	maps.Copy(dead.Env, harness.Env{"HOLT_REPLACE": "true", "HOLT_NAME": "d"})
 	if status := dead.Start().Exit(harness.SettleTime); status != 2 || !dead.Log.Has(`has no member "d"`) {
-		t.Errorf("exit status %d, want 2 and the unknown name", status)
+		t.Errorf("a replacement named d exited with status %d, want 2 and a message that there is no such member", status)
 	}
 	wantNoDataDirectory(t, dead)
 	if known := c.Known("c"); !known.Voter {

@@ -27,7 +27,8 @@ func manualSettings(t *testing.T, page, heading string) string {
 	return strings.ReplaceAll(block, "\n    ", "\n") + "\n"
 }
 
-// The three machines share one network namespace, so each gets its own ports.
+// With the settings in docs/operations.md, a member that has lost its data rejoins as a voter, serves the old data, and
+// keeps the cluster writable when another member dies.
 func TestADeadMemberIsReplacedAsTheManualSays(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -97,7 +98,7 @@ func TestARunningMemberIsNotReplaced(t *testing.T) {
 	wantRefusal := func(m *harness.Member, message string) {
 		t.Helper()
 		if status := m.Start().Exit(harness.SettleTime); status != 2 || !m.Log.Has(message) {
-			t.Errorf("exit status %d, want 2 and %q", status, message)
+			t.Errorf("a replacement named %s exited with status %d, want 2 and the message %q", m.Env["HOLT_NAME"], status, message)
 		}
 		wantNoDataDirectory(t, m)
 	}
@@ -117,6 +118,8 @@ func TestARunningMemberIsNotReplaced(t *testing.T) {
 	}
 }
 
+// Two of three members restart with empty disks and HOLT_REPLACE. They wait for a leader instead of forming a new
+// cluster, whether or not the third member runs, and create no data directory.
 func TestReplacementsNeverBootstrapACluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -142,7 +145,8 @@ func TestReplacementsNeverBootstrapACluster(t *testing.T) {
 	}
 }
 
-// The old member was only paused. It continues after it has been replaced, and then the leader fails.
+// A frozen leader is replaced by a new server and then resumes, after which the current leader is killed. The cluster
+// loses no acknowledged write, and the replacement remains a voter.
 func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -174,6 +178,8 @@ func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	l.verify()
 }
 
+// In a cluster that requires logins, the peer secret or a peer certificate is enough for a server with HOLT_REPLACE to
+// become a voter.
 func TestAReplacementNeedsNoSuperuser(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

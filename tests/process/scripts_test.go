@@ -54,7 +54,8 @@ func runScriptScenarios(t *testing.T, curl string, tls bool, round int) {
 	}
 }
 
-// The shell scripts in docs/ pass the scenarios of runScriptScenarios with the curl on the PATH.
+// With the curl on the PATH, the shell scripts in docs/ handle failed and lagging members, lost responses, restarts, a
+// wiped cluster, lock contention and invalid input. scriptScenarios lists the cases.
 func TestScriptsWithTheSystemsCurl(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -81,7 +82,8 @@ func TestScriptsWithOtherCurls(t *testing.T) {
 	}
 }
 
-// TestTheExamplesOfTheManual runs the same page in bash.
+// The examples in docs/recipes.md print the output shown when they run in BusyBox and zsh. TestTheExamplesOfTheManual
+// covers bash.
 func TestTheRecipesPageWorksInOtherShells(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -114,7 +116,7 @@ func runRecipesPage(t *testing.T, tools scriptTools, server *harness.Binary, she
 	log := harness.NewLog(t, "recipes.md")
 	bin.Shell(t, log, dir, script).Exit(examplesTime)
 	for _, fault := range tour.Compare(steps, log.String()) {
-		t.Error(fault)
+		t.Errorf("in %s, an example differs from docs/recipes.md: %s", tools.shell, fault)
 	}
 }
 
@@ -127,7 +129,8 @@ func TestTheRecipesPagePrintsTheShippedScripts(t *testing.T) {
 	}
 }
 
-// In BusyBox, the exit of a child interrupts a shell that waits to open a pipe. A function replaces curl, so that many rounds are cheap.
+// The stream functions in docs/recipes.sh return a complete message and reject a truncated one, 100 times in a row with
+// a fake curl. The repetition covers a race in BusyBox, where a child's exit can interrupt the opening of a pipe.
 func TestShellFunctionsRepeatedlyOpenAStreamAndReadOnlyCompleteMessages(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -144,7 +147,8 @@ func TestShellFunctionsRepeatedlyOpenAStreamAndReadOnlyCompleteMessages(t *testi
 	})
 }
 
-// The sh of macOS is Apple's bash 3.2, whose read can leave a variable unset. This imitation unsets every empty one.
+// watch.sh, master.sh and worker.sh process tasks in a shell whose read unsets a variable instead of leaving it empty.
+// This imitates the sh of macOS.
 func TestScriptsRunIfReadLeavesVariablesUnset(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -224,7 +228,8 @@ func TestScriptsReachAMemberDespiteAFaultyNameServer(t *testing.T) {
 	}
 }
 
-// The resolver uses the last value of an option. A function wraps curl, records its options and fails the first lookup.
+// When the functions in docs/recipes.sh add DNS options for curl, the user's RES_OPTIONS come last and therefore take
+// precedence. The script's own variable stays unchanged.
 func TestScriptsPutTheUsersResolverOptionsLast(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

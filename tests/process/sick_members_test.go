@@ -205,6 +205,8 @@ func TestAFollowerWithAFailingDiskStepsAsideAndReturns(t *testing.T) {
 	}
 }
 
+// If the leader's inbound peer connections are blocked, another member becomes the leader. Clients that were waiting for
+// locks on the old leader still get them.
 func TestALeaderThatCannotBeDialedHandsOver(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -238,6 +240,8 @@ func TestAMemberWithoutAQuorumClosesZooKeeperConnectionsAndKeepsStreams(t *testi
 	zktest.AwaitServing(t, followers[0])
 }
 
+// A leader that stops applying entries fails /readyz and /livez, ends its clients' waits, and gives up leadership. The
+// waiters still get their locks, and the stuck member exits cleanly on SIGTERM.
 func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

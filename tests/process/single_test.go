@@ -50,7 +50,7 @@ func TestASingleMemberKeepsAcknowledgedWritesAfterAKill(t *testing.T) {
 	for path := range acked {
 		z, err := m.Client().Get(t.Context(), path, client.Local)
 		if err != nil {
-			t.Fatalf("write %d was acknowledged and is lost: %v", i, err)
+			t.Fatalf("after the restart, Get(%s) = %v, want the acknowledged write %d", path, err, i)
 		}
 		if string(z.Data) != fmt.Sprint(i) || z.Stat.Version != 0 {
 			t.Fatalf("%s: %q in version %d, want %d in version 0", path, z.Data, z.Stat.Version, i)
@@ -165,6 +165,8 @@ func TestAnInvalidConfigurationIsRefused(t *testing.T) {
 	}
 }
 
+// A member starts and becomes ready when several HOLT_ variables, including numbers and durations, are set to the empty
+// string.
 func TestAnEmptyVariableIsUnset(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "x")
@@ -233,7 +235,8 @@ func TestAMemberReportsItsLimits(t *testing.T) {
 	}
 }
 
-// The systemd unit restarts a member after any status except that of an invalid configuration.
+// With the Go settings of holt.service, a crash exits with neither status 0 nor status 2, whereas an invalid setting
+// exits with 2. The systemd unit restarts a member after any status except that of an invalid configuration.
 func TestACrashUnderTheUnitDoesNotLookLikeAnInvalidConfiguration(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a")

@@ -85,8 +85,8 @@ func TestFailoverSucceedsWithDiskSyncsOfOneSecond(t *testing.T) {
 	}
 }
 
-// The members are killed at different stages of an election. The previous release must find the term that they had
-// reported, and then holds an election of its own, whose result this binary must find in turn.
+// Members are killed at different stages of an election, and switch between this release and the release of cluster
+// version 8. No member restarts in a lower Raft term, and the older release serves the last acknowledged write.
 func TestThePreviousReleaseContinuesAnInterruptedElection(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

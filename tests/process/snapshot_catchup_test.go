@@ -53,8 +53,8 @@ func startWithUnacknowledgedSnapshot(t *testing.T) (c *harness.Split, lagging *h
 	return c, lagging, kill
 }
 
-// The leader resends a snapshot until it is acknowledged. A member that was killed after installing it must accept it
-// again and catch up.
+// A member that is killed after installing a snapshot, but before the leader has its acknowledgment, catches up after a
+// restart. When it later restarts without its peers, reads get 503 with the code behind.
 func TestAMemberKilledBeforeAcknowledgingASnapshotCatchesUp(t *testing.T) {
 	tier.Integration(t)
 	c, lagging, kill := startWithUnacknowledgedSnapshot(t)
@@ -100,7 +100,7 @@ func TestAMemberRefusesToStartIfEverySnapshotIsDamaged(t *testing.T) {
 	m.Kill()
 	states, err := filepath.Glob(filepath.Join(m.Dir, snapshotDir, "*-*-*[0-9]", "state.bin"))
 	if err != nil || len(states) == 0 {
-		t.Fatalf("there are no snapshots: %v", err)
+		t.Fatalf("searching %s for snapshots returned %q, %v, want at least one", m.Dir, states, err)
 	}
 	for _, s := range states { // Damage the older ones too, or the member could start from one that its log still covers.
 		b, err := os.ReadFile(s)

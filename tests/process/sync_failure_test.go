@@ -31,8 +31,9 @@ func TestADiskErrorStopsTheMemberWithoutLosingWrites(t *testing.T) {
 	}
 }
 
-// Each case leaves two members of three, so the cluster depends on the one whose sync fails. The sync takes a while first,
-// which gives a premature response the time to arrive.
+// With one of three members dead and another's disk syncs failing, no write is acknowledged and no leader is elected.
+// The failing member exits. Each sync fails only after a second, so that a response sent before the sync would have time
+// to arrive.
 func TestAMemberSyncsItsFilesBeforeItAcknowledgesOrVotes(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -130,7 +130,8 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 	}
 }
 
-// A cluster is upgraded from the previous release and then downgraded again. See upgradeAndGoBack for the checks.
+// With HOLT_UPGRADE=manual, a cluster is upgraded from the previous release, downgraded and upgraded again, without
+// losing a write, a lock or an event.
 func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -221,6 +222,8 @@ func TestReadsStayLinearizableDuringAnUpgradeAndBackAcrossANetwork(t *testing.T)
 	c.awaitComparison(c.Members...)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.16, downgraded and upgraded again, without losing a
+// write, a lock or an event.
 func TestAClusterGoesBackToRelease16(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -229,12 +232,16 @@ func TestAClusterGoesBackToRelease16(t *testing.T) {
 	}, 13)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.15, downgraded and upgraded again, without losing a
+// write, a lock or an event.
 func TestAClusterGoesBackToRelease15(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	upgradeAndGoBack(t, startRelease15, 13)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.14, downgraded and upgraded again, without losing a
+// write, a lock or an event.
 func TestAClusterGoesBackToRelease14(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -243,6 +250,8 @@ func TestAClusterGoesBackToRelease14(t *testing.T) {
 	}, 13)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from an earlier release with cluster version 13, downgraded and
+// upgraded again, without losing a write, a lock or an event.
 func TestAClusterGoesBackToVersion13(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -251,6 +260,9 @@ func TestAClusterGoesBackToVersion13(t *testing.T) {
 	}, 13)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 12, downgraded and upgraded
+// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
+// start.
 func TestAClusterGoesBackToVersion12(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -259,6 +271,9 @@ func TestAClusterGoesBackToVersion12(t *testing.T) {
 	}, 12)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 11, downgraded and upgraded
+// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
+// start.
 func TestAClusterGoesBackToVersion11(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -267,6 +282,9 @@ func TestAClusterGoesBackToVersion11(t *testing.T) {
 	}, 11)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 10, downgraded and upgraded
+// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
+// start.
 func TestAClusterGoesBackToVersion10(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -275,6 +293,9 @@ func TestAClusterGoesBackToVersion10(t *testing.T) {
 	}, 10)
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 9, downgraded and upgraded
+// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
+// start.
 func TestAClusterGoesBackToVersion9(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -329,6 +350,9 @@ func (c *mixedCluster) keepLockAndStream() (verify func()) {
 	}
 }
 
+// With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 8, downgraded and upgraded
+// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
+// start.
 func TestAClusterGoesBackToVersion8(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -445,8 +469,9 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	last.Start().Ready()
 }
 
-// After loading a snapshot, the release of version 8 misses a value in a recursive erasure. An upgraded member finds that
-// value when it replays its log, so the histories differ throughout the rolling upgrade.
+// A rolling upgrade from cluster version 8 stops no member, although the two releases disagree about a previous value.
+// The older release fails to erase that value from its history. After the upgrade, the value is gone and the members'
+// digests match.
 func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -539,7 +564,8 @@ func TestThePreviousReleaseEvictsTheSameVersions(t *testing.T) {
 	}
 	for _, m := range c.Members {
 		if got := m.Metric("holt_previous_versions_bytes"); got < 0.9*historyBytes || m.Log.Has("inconsistent") {
-			t.Errorf("member %s keeps %.0f bytes of previous versions, want a full history that was never discarded", m.Name, got)
+			t.Errorf("member %s keeps %.0f bytes of history (inconsistency logged: %t), want at least 90%% of %d and no inconsistency",
+				m.Name, got, m.Log.Has("inconsistent"), historyBytes)
 		}
 	}
 }

@@ -24,7 +24,8 @@ func init() {
 }
 `
 
-// The previous release tests its own clients, command line and manual, but every member that it starts is today's.
+// Selected tests of the previous release's manual, shell recipes and client libraries pass when every member that they
+// start runs this release.
 func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()

@@ -113,7 +113,8 @@ func survivesFault(h *commandHost, env []string, fault func()) {
 	}
 }
 
-// The member stays frozen, so every command has to notice its silence and move to another member.
+// Subcommands that wait, such as holt lock, holt watch and holt queue take, still see the awaited change after the
+// member at their first endpoint freezes for good.
 func TestWaitingCommandsLeaveAFrozenMember(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -136,8 +137,8 @@ func TestWaitingCommandsSurviveARestart(t *testing.T) {
 	})
 }
 
-// The CA, both certificates and the password are all replaced. The restart breaks the connections that were made with
-// the old ones.
+// Subcommands that wait, such as holt lock and holt watch, still see the awaited change after their member restarts with
+// a new CA, new server and client certificates, and a new password.
 func TestWaitingCommandsSurviveRotatedCredentials(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone")

@@ -8,7 +8,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// sampleTruth returns the history that these tests use. Each call of apply is one transaction, starting at zxid 1.
+// sampleTruth returns the transactions that these tests use. Each call of apply is one transaction, starting at zxid 1.
 // Session s1 watches the subtree /a and the children of the root.
 func sampleTruth(t *testing.T) *Truth {
 	t.Helper()
@@ -72,13 +72,15 @@ var (
 	session  = Filter{Session: 1}
 )
 
+// The checks of the stream guarantees accept the messages of a faultless stream, for several filters, from every
+// starting zxid and across reconnections.
 func TestCorrectRecordingsPassAllChecks(t *testing.T) {
 	truth := sampleTruth(t)
 	for _, f := range []Filter{subtree, exact, children, session, {Paths: []znode.Path{znode.Root}, Recursive: true, Data: true}} {
 		for from := range truth.Last {
 			r := correctRecording(truth, f, from, 6, 9, 14)
 			if err := All(truth, r); err != nil {
-				t.Fatal(err)
+				t.Fatalf("All() for filter %+v from zxid %d = %v, want nil", f, from, err)
 			}
 			if from < 12 && len(r.received()) == 0 {
 				t.Errorf("the recording for filter %+v from zxid %d has no events to check: %v", f, from, r.Steps)
@@ -123,7 +125,9 @@ func TestAFilterSelectsTheMatchingEventsOfATransaction(t *testing.T) {
 	}
 }
 
-func TestAResetIsValidOnlyIfTheHistoryWasTrimmed(t *testing.T) {
+// The stream checks accept a reset message only if the event buffer had dropped transactions after the stream's
+// position.
+func TestAResetIsValidOnlyIfTheEventBufferWasTrimmed(t *testing.T) {
 	whole := sampleTruth(t)
 	truth, err := NewTruth(whole.Records, whole.Last, []Floor{{At: 12, Zxid: 9}, {At: 14, Zxid: 11}})
 	if err != nil {
@@ -136,7 +140,7 @@ func TestAResetIsValidOnlyIfTheHistoryWasTrimmed(t *testing.T) {
 	}{
 		{5, 12, ReasonHistory, true},
 		{8, 13, ReasonLagged, true},
-		{9, 13, ReasonLagged, false}, // At zxid 13, the history still has everything after 9.
+		{9, 13, ReasonLagged, false}, // At zxid 13, the event buffer still has everything after 9.
 		{10, 14, ReasonLagged, true},
 		{11, 14, ReasonLagged, false},
 		{5, 11, ReasonHistory, true}, // A stream may continue from the floor itself.
@@ -158,7 +162,8 @@ func TestAResetIsValidOnlyIfTheHistoryWasTrimmed(t *testing.T) {
 	}
 }
 
-// The events after such a reset must still be delivered.
+// The stream checks accept a reset with the reason "restored" that moves a stream back from a zxid that the cluster
+// never reached. They still report an event that is missing after that reset.
 func TestARestoredResetMayRewindAStreamThatIsAheadOfTheCluster(t *testing.T) {
 	truth := sampleTruth(t)
 	r := &Recording{Name: "test", Filter: exact}
@@ -175,6 +180,8 @@ func TestARestoredResetMayRewindAStreamThatIsAheadOfTheCluster(t *testing.T) {
 	}
 }
 
+// NewTruth, which builds the reference for the stream checks, rejects impossible event sequences, and zxids that do not
+// increase or that exceed the last zxid.
 func TestNewTruthRejectsInconsistentRecords(t *testing.T) {
 	ev := func(ty znode.EventType, p string) znode.Event { return znode.Event{Type: ty, Path: znode.MustPath(p)} }
 	tests := []struct {
@@ -192,7 +199,7 @@ func TestNewTruthRejectsInconsistentRecords(t *testing.T) {
 		for split := range len(tt.events) { // in one transaction, and in two
 			records := []znode.Record{{Zxid: 1, Events: tt.events[:split]}, {Zxid: 2, Events: tt.events[split:]}}
 			if _, err := NewTruth(records, 2, nil); err == nil {
-				t.Errorf("%s: NewTruth() succeeded, want an error", tt.name)
+				t.Errorf("%s, with %d events in the first transaction: NewTruth() succeeded, want an error", tt.name, split)
 			}
 		}
 	}
@@ -203,6 +210,8 @@ func TestNewTruthRejectsInconsistentRecords(t *testing.T) {
 	}
 }
 
+// A Witness collects transactions from published states. Its Truth method returns all of them if it saw every state, and
+// an error if some left the event buffer before it saw them.
 func TestAWitnessThatMissedTrimmedTransactionsReturnsAnError(t *testing.T) {
 	m := znode.NewMachine()
 	data := strings.Repeat("x", 4000)
@@ -232,6 +241,8 @@ func TestAWitnessThatMissedTrimmedTransactionsReturnsAnError(t *testing.T) {
 	}
 }
 
+// Fired compares a session's events with a list of watches. It accepts the real list, and rejects one with a missing or
+// extra watch, or with a wrong mode or lifetime.
 func TestFiredAcceptsOnlyWatchesThatExplainASessionsEvents(t *testing.T) {
 	truth := sampleTruth(t)
 	right := []Watch{

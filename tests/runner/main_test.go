@@ -8,6 +8,7 @@ import (
 	"holt/tests/tier"
 )
 
+// If a go test flag such as -skip excludes a test of the requested tier, the runner fails and names that test.
 func TestRunFailsIfItsArgumentsSkipASelectedTest(t *testing.T) {
 	tier.Slow(t)
 	t.Chdir(t.TempDir())

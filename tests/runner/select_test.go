@@ -25,7 +25,7 @@ func TestOnlyMarkedTestsAreSelected(t *testing.T) {
 		t.Errorf("selectTests = %q, %v, want %q", got.arguments(), err, want)
 	}
 	if _, err := selectTests(root, "Misspelled"); err == nil {
-		t.Error("an empty selection was accepted")
+		t.Error("selectTests(Misspelled) succeeded, want an error because no test matches")
 	}
 	root["plain/b_test.go"] = file("func startServer() { tier.Integration(t) }")
 	if _, err := selectTests(root, "Integration"); err == nil || !strings.Contains(err.Error(), "startServer") {

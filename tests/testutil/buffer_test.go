@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// Buffer.Trim leaves output within the limit alone. It cuts longer output to its last bytes, half the limit in size.
 func TestTrimKeepsTheNewestOutput(t *testing.T) {
 	var b Buffer
 	for input, want := range map[string]string{"abcd": "abcd", "abcde": "de"} {

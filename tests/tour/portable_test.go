@@ -12,8 +12,8 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Every command that a page prints can be pasted into an interactive zsh, and works with curl 7.61 unless its section
-// names a newer version.
+// A static check of the commands in the documentation finds no syntax that an interactive zsh would misread, and no curl
+// feature newer than 7.61 unless the section names the required version.
 func TestPrintedCommandsArePortable(t *testing.T) {
 	for _, pattern := range []string{
 		"*.md", "*/*.md", "docs/*/*.md", "openapi.yaml", "httpapi/clients/*/README.md",
