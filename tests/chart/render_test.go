@@ -52,7 +52,8 @@ func TestDefaultValues(t *testing.T) {
 	}
 }
 
-// OpenShift assigns these IDs itself. An ID of 0, allowPrivilegeEscalation and the alert rules must still be rendered.
+// As a subchart, the chart omits runAsUser and fsGroup if they are empty, so that OpenShift can assign them. It still
+// renders an ID of 0, allowPrivilegeEscalation and the alert rules.
 func TestTheChartRendersAsASubchartAndOmitsEmptyUserAndGroupIDs(t *testing.T) {
 	t.Parallel()
 	parent := t.TempDir()
@@ -240,6 +241,8 @@ func TestSelectorsMatchOnlyTheirOwnPods(t *testing.T) {
 	}
 }
 
+// If networkPolicy.clients and networkPolicy.scrapers are empty, each ingress rule has exactly one source, and none opens
+// the ZooKeeper port. A rule without a source would admit everyone.
 func TestAnEmptyListOfClientsAdmitsNoClient(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt", productionValues, "--set-json=networkPolicy.clients=[]", "--set-json=networkPolicy.scrapers=[]")
@@ -259,7 +262,7 @@ func TestLongOrSimilarReleaseNamesGiveValidAndDistinctObjectNames(t *testing.T) 
 		for _, o := range render(t, release, productionValues, everyValue) {
 			name := o.text("metadata name")
 			if !valid.MatchString(name) || seen[o.id()] || (o.text("kind") == "StatefulSet" && len(name) > 52) {
-				t.Errorf("the release %s has the invalid or duplicate name %s", release, o.id())
+				t.Errorf("the release %s has the invalid or duplicate name %s (duplicate: %t, length: %d)", release, o.id(), seen[o.id()], len(name))
 			}
 			seen[o.id()] = true
 		}
@@ -303,6 +306,6 @@ func TestTheValuesOfTheManualExist(t *testing.T) {
 		}
 	}
 	if checked < 20 {
-		t.Errorf("found only %d values in the manual", checked)
+		t.Errorf("found only %d values in the manual, want at least 20", checked)
 	}
 }

@@ -191,7 +191,7 @@ func TestARenewalTriesEveryAddress(t *testing.T) {
 	time.Sleep(steadySession + time.Second)
 	for _, d := range drivers {
 		if _, err := cluster.Client(0).Stat(t.Context(), "/"+d.name, client.Linearizable); err != nil || len(d.printed("expired")) > 0 {
-			t.Errorf("%s lost its session although one address worked: %v", d.name, err)
+			t.Errorf("%s: with one working address, Stat() of its ephemeral znode = %v after %d session expiries, want nil and 0", d.name, err, len(d.printed("expired")))
 		}
 	}
 }

@@ -509,7 +509,7 @@ func TestNoIncrementUnderALockIsLost(t *testing.T) {
 			value, err := strconv.Atoi(word)
 			check(t, err)
 			if written[value] || value > final {
-				t.Errorf("an increment to %d was lost, and the counter is %d", value, final)
+				t.Errorf("an increment to %d was acknowledged (twice: %t) and the final counter is %d, want each value once and none above the counter", value, written[value], final)
 			}
 			written[value] = true
 		}

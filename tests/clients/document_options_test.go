@@ -221,7 +221,8 @@ func TestEveryDocumentOptionWorksInEveryClientLibrary(t *testing.T) {
 	})
 }
 
-// Older members reject the options that they do not know.
+// The client libraries omit document options that the caller has not set from the query, except that a write may send
+// lists=json. Members of an older release reject the options that they do not know.
 func TestDocumentCallsSendOnlyTheChosenOptions(t *testing.T) {
 	t.Parallel()
 	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -238,7 +239,7 @@ func TestDocumentCallsSendOnlyTheChosenOptions(t *testing.T) {
 		}
 		written := call(documentCall{Method: "write", Path: "/a", Body: "a: 1"})
 		if len(written.Warnings) != 1 || strings.TrimPrefix(written.Warnings[0], "lists=json") != "" {
-			t.Errorf("the write returned %+v, want an empty query", written)
+			t.Errorf("the write returned %+v, want an empty query or only lists=json", written)
 		}
 	})
 }
@@ -254,7 +255,7 @@ func TestWarningsAreLoggedOnceForEachOf100Paths(t *testing.T) {
 			for j, body := range []string{"a: 1", "a/b: 1", "a/b: 1"} {
 				got := call(documentCall{Method: "write", Path: fmt.Sprint("/", i), Body: body, DryRun: true})
 				if want := i < 100 && j == 1; (got.Log != "") != want || (len(got.Warnings) > 0) != (j > 0) {
-					t.Fatalf("write %d of path %d returned %+v, want a log message: %t", j, i, got, want)
+					t.Fatalf("write %d of path %d returned %+v, want a log message: %t, and warnings: %t", j, i, got, want, j > 0)
 				}
 			}
 		}

@@ -49,7 +49,7 @@ func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
 			for key := range want {
 				agree := reflect.DeepEqual(want[key], fromNode[key])
 				if agree == strings.HasPrefix(key, "disputed") || agree && !reflect.DeepEqual(got.Value[key], want[key]) {
-					t.Errorf("%s/%s = %#v\nPyYAML: %#v\njs-yaml: %#v", path, key, got.Value[key], want[key], fromNode[key])
+					t.Errorf("%s/%s = %#v, want the value of both parsers, which must differ exactly for the disputed keys\nPyYAML: %#v\njs-yaml: %#v", path, key, got.Value[key], want[key], fromNode[key])
 				}
 			}
 		}
@@ -93,6 +93,8 @@ func randomValue(rng *rand.Rand, depth int) any {
 	return json.RawMessage(pick("true", "false", "null", `""`, "0", "0.0", "-0.0", "3.0", "1.10", "1e3", "1E+2", "-2.50e-7", "1e16", "1e21"))
 }
 
+// In each client library, a random JSON document that is written with values=typed is read back with the same values.
+// Writing the result back as a value, as text or as YAML changes nothing.
 func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()

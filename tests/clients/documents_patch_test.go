@@ -97,10 +97,10 @@ func TestPatchesSurviveLostResponsesAndLeaders(t *testing.T) {
 	check(t, err)
 	for name, count := range counts {
 		if stored[name] != count.Load() {
-			t.Errorf("%s is %d after %d acknowledged patches", name, stored[name], count.Load())
+			t.Errorf("%s is %d after %d acknowledged patches, want the two numbers to be equal", name, stored[name], count.Load())
 		}
 	}
 	if !slices.ContainsFunc(relays, func(p *proxy) bool { return p.dropped.Load() > 0 }) {
-		t.Error("no response was lost")
+		t.Error("the proxies dropped no response, want at least one")
 	}
 }

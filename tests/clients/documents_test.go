@@ -203,7 +203,7 @@ func TestDocumentSwapsSurviveLostResponsesAndLeaders(t *testing.T) {
 	read := func(c *client.Client, how client.Consistency) (l ledger, d *client.Document) {
 		d, err := c.Document(ctx, "/ledger", &l, how)
 		if err == nil && (len(l.Latest) != 1 || !l.Latest[l.Count]) {
-			t.Errorf("a reader saw half a release: %+v", l)
+			t.Errorf("a reader saw the partial update %+v, want Count as the only key of Latest", l)
 		}
 		return l, d
 	}
@@ -229,7 +229,7 @@ func TestDocumentSwapsSurviveLostResponsesAndLeaders(t *testing.T) {
 	conn := zktest.Connect(t, 30*time.Second, addresses...)
 	repeat(100*time.Millisecond, func() {
 		if l, d := read(direct, client.Linearizable); d != nil && (int64(l.HTTP) < overHTTP.Load() || int64(l.ZooKeeper) < overZooKeeper.Load()) {
-			t.Errorf("%+v lacks one of %d and %d plain writes", l, overHTTP.Load(), overZooKeeper.Load())
+			t.Errorf("the document is %+v, want at least the acknowledged %d HTTP and %d ZooKeeper writes", l, overHTTP.Load(), overZooKeeper.Load())
 		}
 		if _, err := direct.Put(ctx, "/ledger/HTTP", fmt.Append(nil, overHTTP.Load()+1), client.Any()); err == nil {
 			overHTTP.Add(1)
@@ -251,9 +251,9 @@ func TestDocumentSwapsSurviveLostResponsesAndLeaders(t *testing.T) {
 	}
 	stop()
 	if l, _ := read(direct, client.Linearizable); int64(l.Count) != swaps.Load() {
-		t.Errorf("the count is %d after %d acknowledged swaps", l.Count, swaps.Load())
+		t.Errorf("the count is %d after %d acknowledged swaps, want the two numbers to be equal", l.Count, swaps.Load())
 	}
 	if !slices.ContainsFunc(relays, func(p *proxy) bool { return p.dropped.Load() > 0 }) {
-		t.Error("no response was lost")
+		t.Error("the proxies dropped no response, want at least one")
 	}
 }

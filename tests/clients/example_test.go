@@ -22,7 +22,7 @@ func TestExamplePassesItsOwnTests(t *testing.T) {
 	t.Parallel()
 	out, err := command(t, []string{pathWithHolt()}, python(), "-B", "-m", "unittest", "discover", exampleFile("")).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "Ran 2 tests") {
-		t.Errorf("the tests ended with %v:\n%s", err, out)
+		t.Errorf("the tests ended with %v, want 2 passing tests:\n%s", err, out)
 	}
 }
 
@@ -38,7 +38,7 @@ func TestExampleStartsWithOneCommand(t *testing.T) {
 		kill $!; wait
 		! holt health && ! curl -s localhost:8080 && [ -z "$(ls -d tmp.*)" ]`
 	if status := bin.Shell(t, log, t.TempDir(), script).Exit(3 * time.Minute); status != 0 {
-		t.Errorf("the script exited with status %d", status)
+		t.Errorf("the script exited with status %d, want 0", status)
 	}
 }
 

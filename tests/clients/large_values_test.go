@@ -35,6 +35,8 @@ await client.close();
 `},
 }
 
+// The Python and TypeScript clients write values of 16 MiB, alone and in a transaction, and receive them intact from a read
+// and from a watch.
 func TestClientsCarryTheLargestValues(t *testing.T) {
 	tier.Long(t)
 	requirePackages(t)

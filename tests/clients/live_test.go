@@ -18,6 +18,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A live value is a client's copy of a znode that a watch keeps current. Adding more of them to a client does not download
+// an existing one again.
 func TestNewLiveValueDoesNotDownloadTheOthers(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -42,7 +44,8 @@ func TestNewLiveValueDoesNotDownloadTheOthers(t *testing.T) {
 	})
 }
 
-// A value that loses its permission says so and recovers. Another value of the same client is not affected.
+// While a client may not read a znode, its live value keeps the old data and is marked stale. It becomes current once
+// reading is allowed again. Another live value of the same client keeps updating.
 func TestLiveValueOutlastsADenial(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -110,7 +113,7 @@ func followMany(t *testing.T, language string, n int, f fault) *driver {
 	}
 	t.Logf("%d live values use %d threads and %d connections", n, len(threads), connections)
 	if len(threads) > limit || connections > limit {
-		t.Errorf("want at most %d threads and connections", limit)
+		t.Errorf("%d live values use %d threads and %d connections, want at most %d of each", n, len(threads), connections, limit)
 	}
 	return d
 }

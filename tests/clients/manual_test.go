@@ -100,8 +100,8 @@ async function serve() { console.log("registered", (await holt.members("/service
 	runExamples(t, "node", "examples.js")
 }
 
-// The page of the manual follows a value from another origin, also when its member is killed. The rest of the client
-// works there too.
+// In Chromium, the first HTML example of docs/clients.md shows changes of a value from another origin, even after a member
+// is killed. Locks, transactions and registrations of the TypeScript client also work in the browser.
 func TestTypeScriptClientInABrowser(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -147,7 +147,8 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	}
 }
 
-// Both pages of the manual close their streams in the back/forward cache, and are live again when they return from it.
+// The HTML examples of docs/clients.md close their streams when they enter the browser's back/forward cache. When they
+// return, they show the changes that they have missed.
 func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -196,7 +197,8 @@ func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 	}
 }
 
-// The EventSource page reads its state again if the connection breaks after a reset, which the resumed stream does not repeat.
+// If the connection breaks between a reset event and the state that should follow it, the EventSource example of
+// docs/clients.md opens a new stream and shows the state. A resumed stream would not repeat the reset.
 func TestEventSourceExampleOutlastsAnInterruptedReset(t *testing.T) {
 	t.Parallel()
 	if ui.Program() == nil {
@@ -236,7 +238,7 @@ func TestTheClientReadmeExamplesRun(t *testing.T) {
 	}
 	for _, args := range [][]string{{python(), "-c", example("python", "python")}, {"node", "--input-type=module", "-e", example("typescript", "ts")}} {
 		if out, err := command(t, nil, args[0], args[1:]...).CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "blue ") {
-			t.Errorf("%s ended with %v and printed:\n%s", args[0], err, out)
+			t.Errorf("%s ended with %v and printed:\n%s\nwant success and output that starts with blue", args[0], err, out)
 		}
 	}
 }

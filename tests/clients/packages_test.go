@@ -91,6 +91,8 @@ func TestTypeScriptPackageInACommonJSProject(t *testing.T) {
 		[ "$(HOLT_ENDPOINTS=`+m.URL+` node $flag common.cjs)" = / ]`))
 }
 
+// The current client libraries pass their test suites, and the scenarios for write outcomes and lost locks, against servers
+// of the previous release.
 func TestPackagesWorkWithThePreviousRelease(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -157,7 +157,7 @@ func (d *driver) requireNoticedDeletion(root grantor, path string, denied *atomi
 	check(d.t, err)
 	d.await("lost", 1)
 	if d.log.Has(unreadableHold) {
-		d.t.Error("the holder gave up its pace after one denial")
+		d.t.Error("after a single denial, the holder warned that it lacks the read permission, want no warning")
 	}
 }
 

@@ -41,7 +41,8 @@ func TestTheTypeScriptQueueSuitePasses(t *testing.T) {
 	runSuite(t, bin, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "queues.test.js")
 }
 
-// The suites of Python and TypeScript read the same vectors.
+// wire.ItemUID derives the unique IDs of queue items that testdata/item_uids.json lists. The Python and TypeScript suites
+// check the same file.
 func TestItemUIDMatchesTheSharedVectors(t *testing.T) {
 	text, err := os.ReadFile("testdata/item_uids.json")
 	check(t, err)
@@ -341,6 +342,7 @@ func checkJobs(t *testing.T, c *client.Client, since uint64, uids map[string]str
 	}
 	t.Logf("%d jobs had %d claims and delays, and were finished by %v", jobs, claims, finished)
 	if len(uids) > 0 || claims == jobs || len(finished) < len(workers) {
-		t.Errorf("%d jobs are left; want none, some repeated attempts, and jobs for every worker", len(uids))
+		t.Errorf("%d of %d jobs are left after %d claims, and the workers finished %v; want none left, some repeated claims, and jobs for all %d workers",
+			len(uids), jobs, claims, finished, len(workers))
 	}
 }

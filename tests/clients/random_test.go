@@ -21,8 +21,9 @@ import (
 	"holt/tests/tier"
 )
 
-// The three libraries and the command line run through a random series of faults, and everything that they report is
-// compared with the true writes. HOLT_TEST_SEED selects the writes and the faults, although the timing still varies.
+// The three libraries and the command line run through random member failures, outages and restores. They must report only
+// events, values and leaders that existed, in order, apply each write once, and never hold a lock at the same time.
+// HOLT_TEST_SEED selects the writes and the faults, although the timing still varies.
 func TestClientsUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.SeedRange(t, harness.Size[uint64](1, 2)) {
@@ -507,7 +508,7 @@ func (r *trial) checkValues(d *driver) {
 	for _, got := range d.printed("value") {
 		i := slices.Index(remaining, got[0])
 		if i < 0 {
-			r.t.Fatalf("%s reported the value %q after %q", d.name, got[0], remaining[0])
+			r.t.Fatalf("%s reported the value %q after %q, want the same value or one that was written later", d.name, got[0], remaining[0])
 		}
 		remaining = remaining[i:]
 	}

@@ -302,6 +302,6 @@ func lateGrantIsIgnored(d *driver, _ *harness.Member, path string) {
 	d.send("lock", path+"/late")
 	harness.Eventually(d.t, time.Minute, "the grant has been delivered", delivered.Load)
 	if len(d.printed("held")) > 0 {
-		d.t.Error("the client took a lock that was granted before its lease ended")
+		d.t.Error("the client reported a lock as held, although the grant arrived after its lease had ended")
 	}
 }

@@ -140,6 +140,8 @@ func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 	}
 }
 
+// Fourteen clients stop reading large responses, each from a different version of a 12 MiB tree. The heap must grow by at
+// most 114 MiB, so the member cannot keep all of those versions.
 func TestSlowReadersKeepALimitedNumberOfOldStates(t *testing.T) {
 	tier.Slow(t)
 	const requests, stateMiB = 14, 12

@@ -58,7 +58,8 @@ func TestComposeProfilesWorkAndALostQuorumIsRegained(t *testing.T) {
 	})
 }
 
-// Most other tests use Debian's Compose 1. This one does not cover BuildKit, because Compose rejects the Buildx of conda-forge.
+// The current version of Docker Compose starts the cluster, and the web UI shows the tree even after the leader stops. Most
+// other tests use Debian's Compose 1. BuildKit is not covered, because Compose rejects the Buildx of conda-forge.
 func TestTheCurrentComposeStartsTheCluster(t *testing.T) {
 	tier.Long(t)
 	useCurrentCompose(t)

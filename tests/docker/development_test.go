@@ -183,7 +183,7 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	awaitMode("relaxed")
 	t.Logf("all clients recovered within %v", time.Since(readyAt))
 	if time.Since(readyAt) > recoveryTime {
-		t.Errorf("the clients took longer than %v", recoveryTime)
+		t.Errorf("the clients took %v to recover, want at most %v", time.Since(readyAt), recoveryTime)
 	}
 	if _, after, _ := c.Members[0].Get("/v1/znodes/app/regions"); after.Get("ETag") == before.Get("ETag") {
 		t.Errorf("the ETag %s was repeated", after.Get("ETag"))

@@ -52,7 +52,7 @@ func TestProductionPodsScaleAndRollWhileALockIsHeld(t *testing.T) {
 		smaller := c.render("replicas=3", "observers=1")
 		const steps = "transferred leadership to holt-0\nremoved holt-4\nremoved holt-3\nremoved holt-observer-1\n"
 		if output := c.mustRunHooks(smaller, "pre-upgrade"); !strings.Contains(output, steps) {
-			c.t.Fatalf("the hook did not print:\n%s", steps)
+			c.t.Fatalf("the hook printed:\n%s\nwant it to contain:\n%s", output, steps)
 		}
 		c.delete("holt-3")
 		c.create("holt-3")
@@ -126,7 +126,7 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 			job.Spec.Template.Spec.Containers[0].Args = append(job.Spec.Template.Spec.Containers[0].Args, "--wait=10s")
 		}
 		if output, status := c.runHooks(smaller, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-1, holt-2 first") {
-			c.t.Fatalf("the hook exited with status %d, want a refusal", status)
+			c.t.Fatalf("the hook exited with status %d, want 7 and the advice to repair holt-1 and holt-2:\n%s", status, output)
 		}
 		c.wantMembers(five, "")
 		c.create("holt-1", "holt-2")
@@ -191,6 +191,8 @@ func TestPodsMoveToTLSAndRetainedVolumesFollow(t *testing.T) {
 	})
 }
 
+// The pods accept a SASL login. While one of three voters is down, the pre-upgrade hook refuses a rolling update, even if it
+// cannot log in. The upgrade succeeds once the voter is back.
 func TestPodsAcceptSASLAndRefuseAnUnsafeRollingUpdate(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(c *cluster) {
@@ -205,11 +207,11 @@ func TestPodsAcceptSASLAndRefuseAnUnsafeRollingUpdate(t *testing.T) {
 			job.Spec.Template.Spec.Containers[0].Args = append(job.Spec.Template.Spec.Containers[0].Args, "--wait=20s")
 		}
 		if output, status := c.runHooks(changed, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-0 first") {
-			c.t.Fatalf("the hook exited with status %d, want a refusal", status)
+			c.t.Fatalf("the hook exited with status %d, want 7 and the advice to repair holt-0:\n%s", status, output)
 		}
 		c.data["Secret/holt-auth"]["superuser-password"] = "a password that no member knows yet"
 		if output, status := c.runHooks(changed, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-0 first") {
-			c.t.Fatalf("without a login, the hook exited with status %d, want a refusal", status)
+			c.t.Fatalf("without a login, the hook exited with status %d, want 7 and the advice to repair holt-0:\n%s", status, output)
 		}
 		c.create("holt-0")
 		c.upgrade("auth.requireLogin=true", "settings.HOLT_UI_BANNER=updated")

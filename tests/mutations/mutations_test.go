@@ -159,7 +159,7 @@ func TestEveryMutationApplies(t *testing.T) {
 	for _, list := range faults {
 		for _, m := range list {
 			if _, _, err := m.apply(repository); err != nil {
-				t.Errorf("%s: %v", m.name, err)
+				t.Errorf("applying the mutation %q: %v", m.name, err)
 			}
 		}
 	}
@@ -240,13 +240,15 @@ func TestOnlyAFailingTestCountsAsCatchingAMutation(t *testing.T) {
 	}
 }
 
+// For each mutation, which is a deliberate fault in the source, the test that it names passes without the fault and fails
+// with it.
 func TestEveryMutationIsCaught(t *testing.T) {
 	tier.Long(t)
 	for _, section := range slices.Sorted(maps.Keys(faults)) {
 		for _, m := range faults[section] {
 			t.Run(m.name, func(t *testing.T) {
 				if err := m.verify(repository, t.TempDir()); err != nil {
-					t.Errorf("%s: %v", m.test, err)
+					t.Errorf("checking that %s catches the mutation: %v", m.test, err)
 				}
 			})
 		}

@@ -47,8 +47,8 @@ var (
 // patience limits every wait. It allows for a heavily loaded machine.
 const patience = 5 * time.Minute
 
-// For each bug, the modest clients see no rejection, the member stays within its memory, and holt top names the buggy
-// client.
+// In each case, one client overloads a member in a different way. Five well-behaved clients see no rejection, the member
+// stays within its memory limit, and holt top lists the overloading client first.
 func TestOneBuggyClientOnOneMember(t *testing.T) {
 	s := scaledDown
 	if harness.Long() {
@@ -64,8 +64,8 @@ func TestOneBuggyClientOnOneMember(t *testing.T) {
 	}
 }
 
-// This is TestOneBuggyClientOnOneMember for a cluster. The buggy client alternates between the leader and a follower from
-// one bug to the next.
+// While one client overloads the leader or a follower, five well-behaved clients see no rejection, no election happens, the
+// members stay within their memory limit, and holt top lists the overloading client first.
 func TestOneBuggyClientOnThreeMembers(t *testing.T) {
 	s, selected := scaledDown, bugs[:1]
 	if harness.Long() {

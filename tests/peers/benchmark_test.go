@@ -64,7 +64,7 @@ func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
 		t.Errorf("the order was %v, want %v", order, want)
 	}
 	if !workload.Failed("baseline") || workload.Failed("etcd") {
-		t.Error("only the baseline should have failed")
+		t.Errorf("Failed() = %t for the baseline and %t for etcd, want true and false", workload.Failed("baseline"), workload.Failed("etcd"))
 	}
 
 	order, b.cellTime = nil, time.Nanosecond
@@ -93,6 +93,7 @@ func (c truncatingConn) Read(string) ([]byte, error) {
 
 func (truncatingConn) Close() {}
 
+// The benchmark's load generator counts a read that returns a truncated value as one error, and opens a new connection.
 func TestLoadCountsErrorsAndReconnects(t *testing.T) {
 	conn, dials := truncatingConn{reads: new(int), recovered: make(chan struct{})}, 0
 	s := &service{dial: func(string, client.Options) (client.Conn, error) { dials++; return conn, nil }}
@@ -123,6 +124,8 @@ func TestWakeRegularlyConnectsToZooKeeperAfterTheWakeInterval(t *testing.T) {
 	})
 }
 
+// The benchmark's snapshotCycle ends only when every member has written a snapshot since the cycle began. A .tmp directory
+// counts as a snapshot that is still being written.
 func TestCycleEndsWhenEveryMemberHasANewSnapshot(t *testing.T) {
 	c := &cluster{members: []*member{{dataDir: t.TempDir()}, {dataDir: t.TempDir()}}}
 	create := func(member int, name string) {

@@ -41,7 +41,7 @@ func TestAccountsTakeEffectOnEveryMemberAtOnce(t *testing.T) {
 		t.Helper()
 		for _, m := range members {
 			if _, err := connect(cfg, m.URL).Get(ctx, "/", client.Local); !errors.Is(err, want) {
-				t.Fatalf("on member %s: got %v, want %v", m.Name, err, want)
+				t.Fatalf("Get(/) on member %s with the user %q (token: %t) = %v, want %v", m.Name, cfg.User, cfg.Token != "", err, want)
 			}
 		}
 	}

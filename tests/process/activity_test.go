@@ -53,7 +53,7 @@ func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	} {
 		status, body := sendAsUser(t, m, tc.user, "secret", "GET", tc.target, "")
 		if status != tc.status || strings.Contains(body, "pay") != tc.mentions {
-			t.Errorf("%s gives %s the status %d, want %d: %.500s", tc.target, tc.user, status, tc.status, body)
+			t.Errorf("%s gives %s the status %d, want %d (with the other team's names: %t): %.500s", tc.target, tc.user, status, tc.status, tc.mentions, body)
 		}
 	}
 	if status := m.Status("/v1/diagnosis/timeline"); status == http.StatusOK {
@@ -85,6 +85,8 @@ func TestWithoutASuperuserTheTimelineHidesFileNamesOnceAnACLIsSet(t *testing.T) 
 	}
 }
 
+// In a partly upgraded cluster, the upgraded member serves the diagnosis timeline and the load samples. The member that runs
+// the older release is listed as silent and has no samples.
 func TestTheTimelineAndTheSamplesWorkBesideThePreviousRelease(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -13,6 +13,8 @@ import (
 	"holt/tests/harness"
 )
 
+// If file permissions deny access to a part of the data directory, holt serve, check and recover name its owner and a
+// command that restores access. They mention neither damage nor backups.
 func TestAMissingPermissionIsNotReportedAsDamage(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
@@ -41,6 +43,8 @@ func TestAMissingPermissionIsNotReportedAsDamage(t *testing.T) {
 	o.must(advised + " && " + holt + "check link")
 }
 
+// If a new cluster has no quorum because one member waits with HOLT_REPLACE, then holt doctor, a read and that member's log
+// advise a start without HOLT_JOIN and HOLT_REPLACE. None of them suggests holt recover.
 func TestRecoveryIsNotAdvisedForEmptyDirectories(t *testing.T) {
 	t.Parallel()
 	const advice = "without HOLT_JOIN and HOLT_REPLACE"
@@ -75,8 +79,9 @@ func startAsSystemdDoes(t *testing.T, m *harness.Member) {
 	}
 }
 
-// The member with the new secret tries it once before it uses the former one. Without the former secret, it logs that its
-// peers cannot be reached.
+// A member with a new peer secret joins a cluster that has only the former one, after exactly one failed login, and a third
+// member joins through it. Each is a voter when it reports readiness. After a restart without the former secret, the second
+// member logs that its peers cannot be reached.
 func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
@@ -104,8 +109,9 @@ func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.
 	rotated.Restart().AwaitLog("cannot be reached", "secret")
 }
 
-// The hook refuses a rolling update if only the first of three pods is not ready. It proceeds if the revision is unchanged,
-// if all pods or none are ready, or if only the last pod, which restarts first, is not ready.
+// If holt cluster resize, the Helm chart's upgrade hook, cannot log in, it decides by /readyz. It refuses a rolling update
+// if only the first of three pods is not ready. It proceeds if the revision is unchanged, if all pods or none are ready, or
+// if only the last pod, which restarts first, is not ready.
 func TestTheResizeHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	t.Parallel()
 	pod := func(readiness int) string {
@@ -150,7 +156,8 @@ func TestAVoterThatServesAtItsRecordedAddressStaysReady(t *testing.T) {
 	m.Ready()
 }
 
-// With only its usual settings, the first member would bootstrap a second cluster.
+// After the member that bootstrapped the cluster loses its data, holt doctor advises HOLT_REPLACE and HOLT_JOIN. With these,
+// the member rejoins and serves the cluster's data. Without them, it would bootstrap a second cluster.
 func TestDoctorAdvisesHowToReplaceTheWipedBootstrapMember(t *testing.T) {
 	t.Parallel()
 	first := bin.NewCluster(t, 1, nil).Start().Members[0]

@@ -104,6 +104,6 @@ func TestReferencesToTheManualInSourcesAreValid(t *testing.T) {
 		return nil
 	})
 	if checked < 50 {
-		t.Errorf("found only %d references to the manual", checked)
+		t.Errorf("found only %d references to the manual, want at least 50", checked)
 	}
 }

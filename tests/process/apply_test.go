@@ -63,7 +63,7 @@ func TestReadersSeeWholeReleasesWhileTheLeaderIsKilled(t *testing.T) {
 			}
 			var n int
 			if _, err := fmt.Sscanf(got, ".: %d", &n); err != nil || got != configRelease(n, keys) {
-				t.Errorf("a reader saw only part of release %d", n)
+				t.Errorf("holt export printed %d bytes that start with %.60q (parse error: %v), want all %d keys of release %d", len(got), got, err, keys, n)
 			}
 			if n > newest {
 				newest = n

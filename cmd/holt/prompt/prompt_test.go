@@ -59,7 +59,7 @@ func TestTabCompletesWords(t *testing.T) {
 
 // Ctrl-C discards a line, and Ctrl-D on an empty line ends the input. The up arrow recalls lines from earlier runs, except
 // those that begin with a space.
-func TestKeysAndHistory(t *testing.T) {
+func TestControlKeysAndRecallOfEarlierCommands(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "history")
 	if lines, _ := typed(t, "get /a\rget /b\x03 set /secret x\r\x04get /c\r", file); !slices.Equal(lines, []string{"get /a", "", " set /secret x"}) {
 		t.Errorf("read the lines %q, want three, with an empty one for Ctrl-C and none after Ctrl-D", lines)

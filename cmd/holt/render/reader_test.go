@@ -134,6 +134,7 @@ func TestValuesInABranchThatIsNotTakenAreNotDownloaded(t *testing.T) {
 	}
 }
 
+// A template lists a missing znode and then one that the caller may not read. Render must report the first error, no_node.
 func TestALaterDenialDoesNotReplaceTheFirstError(t *testing.T) {
 	s, c := newServer(t, "/secret=", "/secret/open=")
 	restrictToBob(t, s, "/secret")
@@ -143,6 +144,8 @@ func TestALaterDenialDoesNotReplaceTheFirstError(t *testing.T) {
 	}
 }
 
+// Render fails with no_auth at the first znode that the caller may not read. It neither checks the later unreadable znodes
+// nor downloads the subtree of a later path.
 func TestRenderStopsAtTheFirstDenial(t *testing.T) {
 	const n = 20
 	s, c := newServer(t, strings.Fields("/a= /dir= "+numbered("/secret#= ", n))...)
@@ -161,6 +164,8 @@ func TestRenderStopsAtTheFirstDenial(t *testing.T) {
 	}
 }
 
+// A path in a part of the template that is not executed causes no error, even if it is invalid or unreadable. Its subtree is
+// not downloaded, and it is not recorded for Wait to watch.
 func TestABranchThatIsNotTakenHasNoEffect(t *testing.T) {
 	for name, branch := range map[string]string{
 		"a znode with descendants": `{{if exists "/unset"}}{{get "/big"}}{{end}}`,
@@ -192,6 +197,8 @@ func TestABranchThatIsNotTakenHasNoEffect(t *testing.T) {
 	}
 }
 
+// If a template's condition calls exists on an unreadable znode, Render fails with no_auth. It does not download the subtree
+// that the template would read if the znode were missing.
 func TestAnUnreadableZnodeDoesNotSelectABranch(t *testing.T) {
 	s, c := newServer(t, "/a=", "/secret=", "/big=")
 	restrictToBob(t, s, "/secret")
@@ -225,6 +232,7 @@ func TestAMissingZnodeIsCheckedAgainForALaterSnapshot(t *testing.T) {
 	}
 }
 
+// All rendered values belong to the zxid that Render reports, although the znodes change before each of its watch requests.
 func TestAResultContainsNoDataFromEarlierRequests(t *testing.T) {
 	s, c := newServer(t, "/a=0", "/b=0", "/doc=", "/doc/n=0")
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {

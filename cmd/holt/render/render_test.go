@@ -174,10 +174,12 @@ func TestAnUnreadableZnodeIsNotTreatedAsMissing(t *testing.T) {
 		}
 	}
 	if got := textOf(t, anonymous, mustParse(t, `{{ls "/s"}}`)); got != "[open]" {
-		t.Errorf("an unreadable grandchild affects ls: %s", got)
+		t.Errorf("with an unreadable grandchild, ls /s gives %q, want [open]", got)
 	}
 }
 
+// Wait returns when an ACL change makes a child of a rendered znode unreadable. The next Render fails with no_auth, and the
+// next Wait does not report the same change again.
 func TestWaitNoticesAKeyThatBecomesUnreadable(t *testing.T) {
 	tier.Slow(t)
 	for _, source := range []string{`{{(document "/app").key}}`, `{{tree "/app"}}`, `{{ls "/app"}}`} {
@@ -196,7 +198,7 @@ func TestWaitNoticesAKeyThatBecomesUnreadable(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := <-waited; err != nil {
-			t.Fatalf("%s: Wait returned %v after the change of the ACL", source, err)
+			t.Fatalf("%s: Wait returned %v after the change of the ACL, want nil", source, err)
 		}
 		if _, err := tmpl.Render(t.Context(), c, client.Local); !errors.Is(err, client.NoAuth) {
 			t.Errorf("%s gives %v, want no_auth", source, err)

@@ -28,7 +28,7 @@ func TestParseDurationAcceptsCommonSpellingsAndRejectsAmbiguousOnes(t *testing.T
 	}
 }
 
-func TestParseSizeAcceptsSizesWithUnits(t *testing.T) {
+func TestParseSizeAcceptsCommonSpellingsAndRejectsInvalidSizes(t *testing.T) {
 	for want, spellings := range map[int64][]string{
 		27:        {"27", "027", "0x1B", "27 B", "27 bytes"},
 		64 << 20:  {"64MiB", "64 MiB", "64Mi", "64M", "64m", "0x40MiB", "67_108_864", "6.7108864e+07"},

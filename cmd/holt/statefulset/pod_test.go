@@ -83,6 +83,7 @@ func TestDecideReturnsErrNotMemberForAPodThatTheClusterDoesNotList(t *testing.T)
 	}
 }
 
+// The first pod does not bootstrap a cluster of three empty voters if holt-4, a pod outside that replica count, has data.
 func TestDataOnAVoterBeyondTheReplicasPreventsABootstrap(t *testing.T) {
 	states := map[string]int{"holt-1": isEmpty, "holt-2": isEmpty, "holt-4": hasNoLeader}
 	if cl, err := decide(t, "holt-0", replicas(3, 0), states, true); err == nil {

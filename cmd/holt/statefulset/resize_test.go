@@ -57,6 +57,8 @@ func (c *model) resize(t *testing.T, r Replicas, afterStep func()) (steps []stri
 	return nil, nil
 }
 
+// Resize adds members, transfers leadership and removes members in the order that each case lists. It returns an error if a
+// removal or the following rolling restart would lose the quorum, or if the cluster belongs to another StatefulSet.
 func TestResizeTakesTheExpectedMembershipSteps(t *testing.T) {
 	down := func(ordinals ...int) func(*model) {
 		return func(c *model) {

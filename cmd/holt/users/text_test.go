@@ -34,6 +34,8 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
+// Open and Remove handle byte-order marks, UTF-16, all line endings and extra spaces. UTF-16 without a byte-order mark and
+// names with control characters are rejected.
 func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 	ann, bob := "änn:"+firstHash, "bob:"+firstHash
 	for name, text := range map[string]string{

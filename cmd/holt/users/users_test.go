@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// Set appends one line for a new user, and reports on a second call that the user already existed. Afterwards, Fits accepts
+// only that user's exact password.
 func TestSetAddsAUserAndKeepsTheOtherLines(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	const before = "# people\n\nann:$2y$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa" // in the format of htpasswd -B, without a final newline
@@ -31,7 +33,8 @@ func TestSetAddsAUserAndKeepsTheOtherLines(t *testing.T) {
 	}
 	bob := l.Hash("bob")
 	if l.Hash("ann") == "" || l.Hash("cid") != "" || !l.Fits(bob, "secret") || l.Fits(bob, "Secret") || l.Fits("", "nobody") || l.Fits(bob, strings.Repeat("x", 100)) {
-		t.Error("Hash or Fits gave a wrong result, want only the users ann and bob, and only bob's exact password to match")
+		t.Errorf("Hash(ann) = %q and Hash(cid) = %q, want only ann's; Fits() = %t for bob's password, %t in another case, %t without a hash and %t for 100 bytes, want only the first",
+			l.Hash("ann"), l.Hash("cid"), l.Fits(bob, "secret"), l.Fits(bob, "Secret"), l.Fits("", "nobody"), l.Fits(bob, strings.Repeat("x", 100)))
 	}
 }
 

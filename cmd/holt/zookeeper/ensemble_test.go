@@ -293,7 +293,7 @@ func TestDigestACLsAreReadFromFilesButHiddenByALiveServer(t *testing.T) {
 	}
 	want := map[string]string{"/": openACL, "/a": "world:anyone:r", "/b": "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa,world:anyone:r"}
 	if m := readAll(t, server.Dir, Options{}); !maps.Equal(m.acls, want) || m.report.LeftOut() {
-		t.Errorf("the ACLs in the data directory are %q, want %q and no omissions", m.acls, want)
+		t.Errorf("the ACLs in the data directory are %q (omissions: %t), want %q and no omissions", m.acls, m.report.LeftOut(), want)
 	}
 	var out bytes.Buffer
 	_, err := Read(t.Context(), server.Addr, &out, Options{})
@@ -303,7 +303,7 @@ func TestDigestACLsAreReadFromFilesButHiddenByALiveServer(t *testing.T) {
 	}
 	want["/b"] = "world:anyone:r"
 	if m := readAll(t, server.Addr, Options{NarrowACLs: true}); !maps.Equal(m.acls, want) || m.report.ACLsNarrowed != 1 {
-		t.Errorf("the ACLs of the live server are %q, want %q with one reported as narrowed", m.acls, want)
+		t.Errorf("the ACLs of the live server are %q with %d narrowed, want %q with 1", m.acls, m.report.ACLsNarrowed, want)
 	}
 }
 
@@ -439,7 +439,7 @@ func TestReadWarnsIfALiveTreeChangesDuringTheWalk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := (&readResult{report: report}); !changed || !m.hasNote("WARNING") {
-		t.Errorf("the notes are %q, want a warning about the concurrent change", report.Notes)
+		t.Errorf("the notes are %q (tree changed: %t), want a change and a warning about it", report.Notes, changed)
 	}
 }
 
@@ -463,6 +463,8 @@ func TestReadingEndsWithItsContext(t *testing.T) {
 	}
 }
 
+// Reading a live server reports the znodes that users created below /zookeeper as skipped, even an unreadable one. A read of
+// only /app reports no omissions.
 func TestALiveImportNamesUnreadableZnodesInTheSystemTree(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)

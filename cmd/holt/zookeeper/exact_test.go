@@ -69,6 +69,8 @@ func wantLines(t *testing.T, findings string, want ...string) {
 	}
 }
 
+// Given the data directories of several ZooKeeper servers, ReadExact reads the one with the highest epoch and, within that
+// epoch, the highest zxid. It warns if it gets the files of only one server.
 func TestReadExactUsesTheNewestServer(t *testing.T) {
 	behind, newest := serverDir(t, 1), serverDir(t, 3)
 	for name, tt := range map[string]struct {
@@ -87,7 +89,7 @@ func TestReadExactUsesTheNewestServer(t *testing.T) {
 			t.Fatalf("%s: ReadExact() = %v, want nil", name, err)
 		}
 		if got := state.Sessions.NumEphemerals(); got != tt.ephemerals || state.Sessions.Get(1).Timeout != 9000 {
-			t.Errorf("%s: %d ephemerals of %+v, want %d", name, got, state.Sessions.Get(1), tt.ephemerals)
+			t.Errorf("%s: %d ephemerals of %+v, want %d and a timeout of 9000 ms", name, got, state.Sessions.Get(1), tt.ephemerals)
 		}
 		if strings.Contains(findings, "warning") != (tt.warning != "") || !strings.Contains(findings, tt.warning) {
 			t.Errorf("%s: the findings are\n%swant the warning %q", name, findings, tt.warning)
@@ -95,6 +97,8 @@ func TestReadExactUsesTheNewestServer(t *testing.T) {
 	}
 }
 
+// ReadExact returns an error for missing logs or transactions, an invalid epoch file, and a source that is not a data
+// directory. If only the tree's checksum reveals a missing log, it reports a finding that blocks the import.
 func TestReadExactRejectsIncompleteFiles(t *testing.T) {
 	withoutLogs := t.TempDir()
 	snapshot := put(t, withoutLogs, "snapshot.0", snapshotOf(nil, root(0)))
@@ -110,7 +114,7 @@ func TestReadExactRejectsIncompleteFiles(t *testing.T) {
 		"is not an epoch":              {serverDir(t, 1, "currentEpoch", "one")},
 	} {
 		if _, _, err := readExact(t, paths...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ReadExact() = %v, want an error with %q", err, want)
+			t.Errorf("ReadExact(%q) = %v, want an error with %q", paths, err, want)
 		}
 	}
 
@@ -120,6 +124,7 @@ func TestReadExactRejectsIncompleteFiles(t *testing.T) {
 	wantLines(t, findings, "blocker: the tree in", "a log file is probably missing")
 }
 
+// If a new transaction log appears while ReadExact works, it fails with an error that says that ZooKeeper is still running.
 func TestReadExactNoticesARunningServer(t *testing.T) {
 	dir := serverDir(t, 1)
 	_, _, err := ReadExact(t.Context(), []Source{{Path: dir}}, ExactOptions{Progress: func(step string) {
@@ -171,6 +176,8 @@ func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
 	}
 }
 
+// The preflight check of an import names the holt variables that correspond to the settings in zoo.cfg, and reports invalid
+// and unsupported settings. It prints no password and omits disabled features.
 func TestPreflightTranslatesZooCfg(t *testing.T) {
 	data, logs := t.TempDir(), serverDir(t, 1)
 	put(t, data, "snapshot.0", snapshotOf(nil, root(0)))
@@ -192,7 +199,9 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 	}
 }
 
-// A blocker that appears only after ZooKeeper has been stopped costs every session, so a complete copy must not cause one.
+// If the tree does not match the checksum (digest) in ZooKeeper's log, the import is blocked, because files are probably
+// missing. Two harmless causes do not block it: a JVM that encodes paths differently is accepted, and a write to the root
+// gives a warning. A false blocker after ZooKeeper has been stopped would cost every session.
 func TestADigestMismatchBlocksAnImportOnlyIfFilesAreIncomplete(t *testing.T) {
 	const zxid = 2*firstEpoch + 1
 	withDigest := func(body string, sum uint64) string { return body + num(int32(digestVersion)) + num(int64(sum)) }
@@ -249,6 +258,8 @@ func TestSnappySnapshotsAreReadUnlessDamaged(t *testing.T) {
 	}
 }
 
+// The preflight check converts the session timeouts of zoo.cfg to holt's variables, and keeps them between 100 ms and 24
+// hours. It assumes the same default maximum as the service.
 func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
 	if defaultMaxSessionTimeout != service.DefaultMaxSessionTimeout {
 		t.Errorf("the preflight assumes a default limit of %v, want %v", defaultMaxSessionTimeout, service.DefaultMaxSessionTimeout)
@@ -290,6 +301,8 @@ func TestPreflightReportsSessionTimeoutsAboveTheLimitOfTheZooKeeperPort(t *testi
 	}
 }
 
+// If a copied data directory has an unfinished snapshot whose zxid is beyond the end of its log, ReadExact fails with the
+// advice to copy the files again.
 func TestACopyWhoseSnapshotIsAheadOfItsLogMustBeRepeated(t *testing.T) {
 	dir := serverDir(t, 1, "snapshot.100000009", "still being written")
 	if _, _, err := readExact(t, serverDir(t, 1), dir); err == nil || !strings.Contains(err.Error(), "copy them again") {

@@ -76,6 +76,9 @@ func createEmpty(path string) znode.Op {
 	return znode.CreateOp(znode.MustPath(path), "", znode.Persistent)
 }
 
+// An export keeps the ACL entries that ZooKeeper supports, converts users with known passwords to digests, and drops other
+// users and groups. Its report counts the znodes that lose some or all access, names the required ZooKeeper properties, and
+// shows no hash.
 func TestExportConvertsACLsWithoutGrantingMore(t *testing.T) {
 	sha256 := "digest:" + guard.DigestOf("ann", "secret").Name + ":r"
 	sha1 := "digest:" + guard.OldDigestOf("ann", "secret").Name + ":r"
@@ -133,7 +136,7 @@ func TestExportListsOnlyThePoliciesThatRestrictAccess(t *testing.T) {
 	r := exportOf(t, nil, znode.SetPolicyOp(znode.MustPath("/open"), parseList(t, "user:ann:r,world:anyone:cdrwa")),
 		znode.SetPolicyOp(znode.MustPath("/read-only"), parseList(t, "world:anyone:r"))).Report
 	if want := []string{"/read-only: world:anyone:r"}; !slices.Equal(r.Policies.First, want) || !r.NeedsForce() {
-		t.Errorf("the policies are %q, want %q and a refusal", r.Policies.First, want)
+		t.Errorf("the policies are %q and NeedsForce() = %t, want %q and true", r.Policies.First, r.NeedsForce(), want)
 	}
 }
 
@@ -154,18 +157,22 @@ func TestExportSelectsTheQuotasThatZooKeeperSupports(t *testing.T) {
 	}
 }
 
+// A sequence counter that does not fit in 31 bits is exported as MaxInt32 and reported as a loss. A smaller one is
+// unchanged.
 func TestExportReportsACounterThatZooKeeperCannotContinue(t *testing.T) {
 	e := exportOf(t, nil, createEmpty("/fits"), znode.RaiseOp(znode.MustPath("/fits"), math.MaxInt32-1),
 		createEmpty("/beyond"), znode.RaiseOp(znode.MustPath("/beyond"), 1<<32+5))
 	read := readExport(t, e)
 	if fits, beyond := read.find("/fits").created, read.find("/beyond").created; fits != math.MaxInt32-1 || beyond != math.MaxInt32 {
-		t.Errorf("the counters are %d and %d, want the last two that ZooKeeper has", fits, beyond)
+		t.Errorf("the counters are %d and %d, want MaxInt32-1 and MaxInt32", fits, beyond)
 	}
 	if r := e.Report; r.Counters.Count != 1 || !strings.HasPrefix(r.Counters.First[0], "/beyond: ") || !r.Lossy() {
 		t.Errorf("the report is %+v, want /beyond as a loss", r)
 	}
 }
 
+// The export of a day-old state starts a new ZooKeeper epoch above any zxid that the cluster could have issued during that
+// day.
 func TestExportOfAnOldBackupExceedsTheZxidsIssuedSince(t *testing.T) {
 	for _, zxid := range []znode.Zxid{1, 1<<32 - 1, znode.ClockZxid(exportTime.UnixMilli()), znode.MaxLiftedZxid, znode.MaxRestoredZxid} {
 		s := exportOf(t, nil, createEmpty("/a")).state.Lift(zxid)
@@ -209,6 +216,8 @@ func TestExportLeavesNoFilesIfCanceledAndRejectsUnsuitableTargets(t *testing.T) 
 	}
 }
 
+// ParsePasswords reads lines of the form user:password, and allows several for one user. The error for a malformed line has
+// the line number but not the password.
 func TestParsePasswords(t *testing.T) {
 	got, err := ParsePasswords("\ufeff# comment\r\nann:a: b\r\n\n  bob:#1\rann:second")
 	if want := (Passwords{"ann": {"a: b", "second"}, "bob": {"#1"}}); err != nil || !maps.EqualFunc(got, want, slices.Equal) {
@@ -216,7 +225,7 @@ func TestParsePasswords(t *testing.T) {
 	}
 	for _, line := range []string{"hunter2", "ann:", ":hunter2", "ann :hunter2", "ann: hunter2", "ann:hunter2 ", "a\x00n:hunter2"} {
 		if _, err := ParsePasswords("bob:x\n" + line); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("ParsePasswords(%q) = %v, want an error for line 2", line, err)
+			t.Errorf("ParsePasswords(%q) = %v, want an error for line 2 that omits the password", line, err)
 		}
 	}
 }

@@ -151,7 +151,7 @@ func TestACLsAreImported(t *testing.T) {
 	want := map[string]string{"/": openACL, "/a": "world:anyone:r", "/b": "digest:" + bob + ":cdrwa,ip:10.0.0.0/8:r,x509:CN=ann,O=b:w", "/c": openACL}
 	put(t, dir, "log.6", logOf(supported))
 	if m := readAll(t, dir, Options{}); !maps.Equal(m.acls, want) || m.report.LeftOut() {
-		t.Errorf("the ACLs are %q, want %q and no omissions", m.acls, want)
+		t.Errorf("the ACLs are %q (omissions: %t), want %q and no omissions", m.acls, m.report.LeftOut(), want)
 	}
 	for narrowed, ids := range map[string][]identity{
 		"world:anyone:r": {{31, "plugin", "ann@EXAMPLE"}, {1, "world", "anyone"}}, "world:anyone:": {{31, "digest", "ann:x"}},
@@ -163,10 +163,10 @@ func TestACLsAreImported(t *testing.T) {
 		}
 		want["/c"] = narrowed
 		if m := readAll(t, dir, Options{NarrowACLs: true}); !maps.Equal(m.acls, want) || m.report.ACLsNarrowed != 1 || !m.report.LeftOut() {
-			t.Errorf("with NarrowACLs, the ACLs are %q, want %q with one reported as narrowed", m.acls, want)
+			t.Errorf("with NarrowACLs, the ACLs are %q and the report is %+v, want %q with one reported as narrowed", m.acls, m.report, want)
 		}
 		if m := readAll(t, dir, Options{DropACLs: true}); m.acls["/b"] != "" || m.report.ACLsDropped != 3 {
-			t.Errorf("with DropACLs, the ACLs are %q, want 3 of them dropped", m.acls)
+			t.Errorf("with DropACLs, the ACLs are %q with %d dropped, want none on /b and 3 dropped", m.acls, m.report.ACLsDropped)
 		}
 	}
 }
@@ -293,6 +293,8 @@ func TestLogsMayBeInASeparateDirectoryLinkedOrCompressed(t *testing.T) {
 	}
 }
 
+// An import skips and reports each subtree whose root has too much data, an invalid or reserved name, or a path that is too
+// deep. The result depends on the options MaxDataBytes and Into.
 func TestUnsupportedZnodesAreSkippedWithTheirSubtrees(t *testing.T) {
 	large := strings.Repeat("x", znode.DefaultDataBytes)
 	deep := strings.Repeat("/d", znode.MaxPathDepth)

@@ -81,6 +81,8 @@ func (e *simulatedEnsemble) readData(_ context.Context, s *liveZnode) error {
 	return e.failures[s.path]
 }
 
+// For wide and for deep trees, walk visits all znodes in order and overlaps its requests. It needs at most one round trip
+// for every 12 znodes, and has at most walkWindow requests in flight.
 func TestWalkPipelinesTreesOfAnyShape(t *testing.T) {
 	for _, fanOut := range [][]int{{3000}, {1000, 1, 1}, {50, 60}, {2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}, {1, 1, 1, 3, 1000}} {
 		for _, withData := range []bool{false, true} {
@@ -123,6 +125,8 @@ func TestWalkLimitsTheDataThatItHolds(t *testing.T) {
 	})
 }
 
+// A walk ignores a read error in a subtree that the visitor skips, and a znode that has been deleted. It stops at any other
+// error.
 func TestWalkReportsOnlyTheErrorsOfZnodesThatItReaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		denied := errors.New("denied")

@@ -165,9 +165,9 @@ test("an aborted write that is retried with its idempotency key is applied once"
   const endpoints = await relay((request) => forward(request).then(() => controller.abort()));
   const options = { sequential: true, parents: true };
   const error = await connect({ endpoints }).create(`${path}/n-`, "", { ...options, signal: controller.signal }).catch((e) => e);
-  assert.ok(error instanceof holt.OutcomeUnknown);
+  assert.ok(error instanceof holt.OutcomeUnknown, `the aborted create returned ${error}, want OutcomeUnknown`);
   await client.create(`${path}/n-`, "", { ...options, key: error.key });
-  assert.equal((await client.children(path)).length, 1);
+  assert.equal((await client.children(path)).length, 1, "the create and its retry must leave exactly one znode");
 });
 
 test("a repeated write stays unknown until a member settles it", async ({ client, path, connect, relay }) => {
@@ -186,7 +186,7 @@ test("a write is not retried after five minutes", async ({ t, path, connect, rel
   const advance = stopClocks(t);
   const endpoints = await relay(() => void advance(301_000));
   await assert.rejects(connect({ endpoints, timeout: 3_600_000 }).put(path, "x"), holt.OutcomeUnknown);
-  assert.equal(advance(0), 301_000);
+  assert.equal(advance(0), 301_000, `the write was sent ${advance(0) / 301_000} times, want once`);
 });
 
 test("only a member can confirm or deny a write", async ({ path, connect, relay }) => {
@@ -272,8 +272,8 @@ test("a sync is sent only on request", async ({ client, path, connect, relay }) 
   const seen = [];
   const reader = connect({ endpoints: await relay(laggingMember(seen, () => undefined)) });
   await assert.rejects(reader.get(path), holt.NoNode);
-  assert.ok(!seen.includes("/v1/sync"));
-  assert.ok((await reader.sync()) > 0);
+  assert.ok(!seen.includes("/v1/sync"), `the client requested ${seen}, want no sync`);
+  assert.ok((await reader.sync()) > 0, "sync() must return a positive zxid");
   assert.equal((await reader.get(path)).text, "new");
   assert.throws(() => withSync("require", connect), /HOLT_SYNC/);
 });
@@ -324,22 +324,23 @@ test("a lock is lost when either the wall clock or the monotonic clock passes it
   for (const [name, clock] of Object.entries({ Date, performance })) {
     const [lock, real] = [await client.lock(`${path}/${name}`), clock.now.bind(clock)];
     const jump = t.mock.method(clock, "now", () => real() + 30_000);
-    assert.equal(lock.held, false);
+    assert.equal(lock.held, false, `the lock is still held after ${name}.now() passed its lease`);
     jump.mock.restore();
-    assert.ok(lock.signal.reason instanceof holt.LockLost);
+    assert.ok(lock.signal.reason instanceof holt.LockLost, `${name}: the abort reason is ${lock.signal.reason}, want LockLost`);
     await assert.rejects(lock.release(), holt.LockLost);
   }
 });
 
+// A session's timeout starts when the client sends its request, and not when the response arrives.
 test("the lease counts from sending", async ({ t, connect, relay }) => {
   const real = Date.now;
   let skew = 0;
   t.mock.method(Date, "now", () => real() + skew);
   const endpoints = await relay((request) => forward(request).finally(() => (skew ||= 100_000)));
   const session = await connect({ endpoints, timeout: 1_000_000 }).session({ timeout: 600_000 });
-  assert.equal(session.alive, true);
+  assert.equal(session.alive, true, "the session expired 100 s into its timeout of 600 s");
   skew = 600_000;
-  assert.equal(session.alive, false);
+  assert.equal(session.alive, false, "the session is still alive a whole timeout after its request was sent");
 });
 
 test("an exclusive lock admits one holder, and a semaphore admits up to its limit", async ({ client, path }) => {
@@ -352,7 +353,7 @@ test("an exclusive lock admits one holder, and a semaphore admits up to its limi
   });
   assert.throws(() => first.check(), holt.LockLost);
   const holders = [await client.lock(path, { limit: 2 }), await client.lock(path, { limit: 2 })];
-  assert.ok(holders[0].token > first.token);
+  assert.ok(holders[0].token > first.token, `the fencing token is ${holders[0].token}, want more than ${first.token}`);
   await assert.rejects(client.lock(path, { limit: 2, timeout: 0 }), holt.LockTimeout);
   for (const holder of holders) await holder[Symbol.asyncDispose]();
   assert.deepEqual(await client.children(path), []);
@@ -434,7 +435,7 @@ test("a live value keeps the last good state", async ({ client, path }) => {
   await client.put(path, "2");
   assert.deepEqual([(await values.next()).value, live.error], [2, undefined]);
   setTimeout(() => live.close(), 10);
-  assert.equal((await values.next()).done, true);
+  assert.equal((await values.next()).done, true, "the iterator did not end after close()");
 });
 
 test("a registration returns after its session has ended", async ({ client, path }) => {
@@ -453,7 +454,7 @@ test("a newer registration takes over until it leaves", async ({ client, path })
   await newer.close();
   const events = [await next(watch), await next(watch), await next(watch), await next(watch)];
   assert.deepEqual(events.map(({ type }) => type), ["deleted", "created", "deleted", "created"]);
-  assert.equal(events[0].zxid, events[1].zxid);
+  assert.equal(events[0].zxid, events[1].zxid, "the takeover must delete and create the znode in one transaction");
   assert.equal((await client.get(path)).text, "old");
   await old.close();
   await client.create(path);
@@ -476,7 +477,7 @@ test("connections share one TLS context", async ({ t, connect }) => {
   const { mock } = t.mock.method(tls, "createSecureContext", (options) => real({ ...options, ca }));
   const client = connect({ endpoints: SECURE_ENDPOINT, user: "root", password: "pässword" });
   await Promise.all([client.get("/"), client.get("/"), client.get("/")]);
-  assert.equal(mock.callCount(), 1);
+  assert.equal(mock.callCount(), 1, `three reads created ${mock.callCount()} TLS contexts, want 1`);
 });
 
 test("a write with the wrong TLS key fails with Unavailable", async ({ path, connect }) => {
@@ -523,6 +524,8 @@ test("empty arguments do not remove a condition", async ({ client, path }) => {
   assert.equal((await client.get(path)).text, "old");
 });
 
+// A client sends another copy of a session renewal that gets no response. If its timers fire late, it sends only 16 copies
+// for 20 sessions. If they fire on time, it sends one for each session. Copies that have ended do not count toward the limit.
 test("late timers limit the copies of renewals but do not stop them", async ({ t, connect, relay }) => {
   const [sessions, timeout, advance] = [20, 600_000, stopClocks(t)];
   const [timers, real] = [[], setTimeout];
@@ -556,9 +559,10 @@ test("a browser reads two znodes at a time", async ({ relay }) => {
   const client = new web.Client({ endpoints, timeout: 300_000 });
   await Promise.all(Array.from({ length: 10 }, () => client.get("/")));
   await client.close();
-  assert.equal(most, 2);
+  assert.equal(most, 2, `up to ${most} reads were in flight, want 2`);
 });
 
+// Of 100 concurrent writes, at most 32 are in flight. A session renewal overtakes them, and a queued write can be aborted.
 test("a burst is queued and does not delay renewals", async ({ t, path, connect, relay }) => {
   stopClocks(t);
   const inFlight = new Set();
@@ -577,7 +581,7 @@ test("a burst is queued and does not delay renewals", async ({ t, path, connect,
   await assert.rejects(client.put(path, "x", { signal: AbortSignal.timeout(1) }), { name: "TimeoutError" });
   await Promise.all(writes);
   assert.equal((await client.exists(path)).version, 99);
-  assert.ok(most <= 32, `${most} writes were in flight`);
+  assert.ok(most <= 32, `${most} writes were in flight, want at most 32`);
 });
 
 test("local reads do not wait behind calls that need a quorum", async ({ path, connect, relay }) => {
@@ -593,6 +597,7 @@ test("local reads do not wait behind calls that need a quorum", async ({ path, c
   await Promise.all(waiting.flat());
 });
 
+// A call succeeds although the clock advances by a minute before its caller yields, as if the caller had started many calls.
 test("the time to start a burst does not count against its first call", async ({ t, client, path }) => {
   const [write, real] = [client.put(path, "x"), Date.now];
   t.mock.method(Date, "now", () => real() + 60_000);
@@ -603,7 +608,7 @@ test("queued calls fail together during an outage", async ({ connect, relay }) =
   let requests = 0;
   const client = connect({ endpoints: await relay(() => new Promise(() => requests++)), timeout: 500 });
   await Promise.all(Array.from({ length: 500 }, () => assert.rejects(client.get("/"), holt.Unavailable)));
-  assert.ok(requests < 500, `${requests} requests were sent`);
+  assert.ok(requests < 500, `${requests} requests were sent for 500 calls, want fewer`);
 });
 
 test("a token function that hangs obeys the timeout and the signal", async ({ path, connect }) => {
@@ -651,7 +656,7 @@ async function connectWithOutage({ connect, relay }) {
 function lose(t, hold) {
   const later = Date.now() + LONG_SESSION;
   const jump = t.mock.method(Date, "now", () => later);
-  assert.equal(hold.held, false);
+  assert.equal(hold.held, false, "the lock or job is still held after its session timeout");
   jump.mock.restore();
 }
 
@@ -745,13 +750,14 @@ test("an idle worker exits although its session cannot be closed", async ({ clie
   await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script], { timeout: 60_000 });
 });
 
+// Acquiring a lock does not restart the session's timeout on the client.
 test("a grant does not extend the lease", async ({ t, client, path }) => {
   const advance = stopClocks(t);
   const session = await client.session({ timeout: LONG_SESSION });
   advance(LONG_SESSION / 4);
   const lock = await session.lock(path);
   advance((3 * LONG_SESSION) / 4);
-  assert.equal(lock.held, false);
+  assert.equal(lock.held, false, "the lock is still held a whole timeout after its session was opened");
 });
 
 /** Returns an endpoint for which every call needs a lookup. `beforeLookup` can delay the lookup or make it fail. */
@@ -771,6 +777,7 @@ test("a write succeeds although each DNS lookup takes 2.5 seconds", async ({ pat
   assert.equal(await connect({ endpoints: [`a.${endpoint}`, `b.${endpoint}`] }).create(path), path);
 });
 
+// A client keeps using a resolved address while DNS lookups fail temporarily or hang, but not after ENOTFOUND.
 test("a known address outlasts the name server but not the name", async ({ path, connect, ...tools }) => {
   const failure = (code) => Object.assign(new Error(code), { code });
   let lookUp = () => Promise.resolve();
@@ -781,7 +788,7 @@ test("a known address outlasts the name server but not the name", async ({ path,
   const pending = [];
   lookUp = () => new Promise((_, reject) => pending.push(reject));
   for (let i = 0; i < 3; i++) await client.get(path);
-  assert.equal(pending.length, 1);
+  assert.equal(pending.length, 1, `three reads started ${pending.length} lookups, want 1`);
 
   const advance = stopClocks(tools.t);
   lookUp = () => {
@@ -816,6 +823,7 @@ function burstOf(length, pathsOf) {
   return [STATE + OPEN, OPEN + transactions.join("")];
 }
 
+// If a stream breaks between a reset and the znodes that should follow it, the watch does not report an empty state.
 test("an interrupted reset is reported only with its state", async (tools) => {
   const reset = message("reset", { zxid: 1 });
   const change = message("", { zxid: 2, events: [{ type: "NodeDeleted", path: "/g" }] });
@@ -830,6 +838,7 @@ test("an interrupted reset is reported only with its state", async (tools) => {
   }
 });
 
+// For 1,000 transactions that arrive at once, members() yields fewer than 100 values, and none has only part of a transaction.
 test("a burst is published in few whole snapshots", async (tools) => {
   const client = await connectToStreams(tools, burstOf(1000, (i) => [`/g/b${i}`, `/g/a${i}`]));
   const snapshots = [];
@@ -837,7 +846,7 @@ test("a burst is published in few whole snapshots", async (tools) => {
     snapshots.push([value, value.size]);
     if (value.size === 2000) break;
   }
-  assert.ok(snapshots.length < 100, `1000 transactions caused ${snapshots.length} snapshots`);
+  assert.ok(snapshots.length < 100, `1000 transactions caused ${snapshots.length} snapshots, want fewer than 100`);
   for (const [value, size] of snapshots) {
     assert.deepEqual([...value.keys()], Array.from({ length: size / 2 }, (_, i) => [`a${i}`, `b${i}`]).flat().sort());
   }
@@ -859,7 +868,7 @@ test("leader() sends fewer than 100 reads for a burst of 1000 transactions", asy
   const client = await connectToStreams(tools, burstOf(1000, (i) => [`/g/${i}`]), () => reads++);
   const leader = await client.leader("/g");
   await eventually(() => leader.error); // The stream has ended.
-  assert.ok(reads >= 2 && reads < 100, `1000 transactions caused ${reads} reads`);
+  assert.ok(reads >= 2 && reads < 100, `1000 transactions caused ${reads} reads, want 2 to 99`);
 });
 
 test("a parser sees every change of a burst, and timers run meanwhile", async (tools) => {
@@ -871,5 +880,5 @@ test("a parser sees every change of a burst, and timers run meanwhile", async (t
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2); // It blocks the event loop for 2 ms.
   });
   await eventually(() => parsed === 100);
-  assert.ok(parsedBeforeTimer < 50, `the timer ran after ${parsedBeforeTimer} of 100 changes`);
+  assert.ok(parsedBeforeTimer < 50, `the timer ran after ${parsedBeforeTimer} of 100 changes, want fewer than 50`);
 });

@@ -69,6 +69,7 @@ test("a lost claim writes no result", async () => {
   assert.deepEqual(await client.children("/lost"), ["item-0000000000"]);
 });
 
+// A queue at its hard quota can be emptied, even if its items have children or must move to the dead-letter queue.
 test("a full queue drains with children and dead letters", async () => {
   for (const data of ["bad", "abandoned", "good"]) await client.create(`${(await client.enqueue("/full/jobs", data)).path}/progress`);
   await fetch(`${API}/quotas/full`, { method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"count":8,"bytes":16,"hard":true}' });
@@ -81,6 +82,7 @@ test("a full queue drains with children and dead letters", async () => {
   for (const data of ["bad", "abandoned"]) assert.equal(await client.take("/full/failed", text), data);
 });
 
+// If take() is aborted just after it has claimed an item, the item becomes ready again, and the attempt is counted.
 test("an abandoned claim is returned", async () => {
   for (const data of "ab") await client.enqueue("/abandoned", data);
   const other = client.take("/other", text); // It keeps the session open.

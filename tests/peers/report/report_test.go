@@ -92,7 +92,7 @@ func TestMarkdownRendersTheCommandAndTheResultTables(t *testing.T) {
 		t.Errorf("the heading does not start with the command:\n%s", heading)
 	}
 	if tables != want {
-		t.Errorf("got:\n%s\nwant:\n%s", tables, want)
+		t.Errorf("Markdown() has the tables:\n%s\nwant:\n%s", tables, want)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestMalformedInputIsAStickyError(t *testing.T) {
 	} {
 		for kind, d := range decoders([]byte(input)) {
 			if text, next := d.Text(), d.Int(); text != "" || next != 0 || !errors.Is(d.Err(), want) {
-				t.Errorf("%s, %q: read %q and %d with error %v, want %v", kind, input, text, next, d.Err(), want)
+				t.Errorf("%s, %q: read %q and %d with error %v, want zero values and %v", kind, input, text, next, d.Err(), want)
 			}
 		}
 	}

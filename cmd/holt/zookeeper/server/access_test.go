@@ -190,11 +190,13 @@ func TestWritesDenialsAndFailedLoginsAreAudited(t *testing.T) {
 		want(t, "records", strings.Join(got, ","),
 			" open_session[] ok, open_session[] ok,bob create[/a] ok,bob set[/a] ok, read[/a] no_auth, set[/a] no_auth, login[] auth_failed")
 		if text := lines.String() + cluster.log.String(); strings.Contains(text, "horse") || strings.Contains(text, "private") {
-			t.Error("a password or data was logged")
+			t.Errorf("the logs contain a password (horse) or data (private), want neither:\n%s", text)
 		}
 	})
 }
 
+// A client certificate gives its connection an x509 identity, and the connection is closed when the certificate expires. A
+// certificate from another CA is rejected. Without TLS, only ruok is served, unless Plaintext is set.
 func TestThePortServesTLSAndAuthenticatesClientCertificates(t *testing.T) {
 	var server *tls.Config
 	secure := setup{server: func(c *Config) { c.TLS = func() *tls.Config { return server } }}

@@ -12,6 +12,7 @@ import (
 	"holt/tests/testutil"
 )
 
+// A create, a denied read and a failed login on the ZooKeeper port each produce one audit record, without passwords or data.
 func TestAuditLogRecordsZooKeeperClients(t *testing.T) {
 	var output testutil.Buffer
 	var log *audit.Log

@@ -10,6 +10,8 @@ import (
 	"holt/sessions/service"
 )
 
+// A client gives up a handshake with an isolated member and resumes its session on the leader. When the partition heals, the
+// delayed handshake must not take the session away from the new connection.
 func TestAnAbandonedHandshakeLeavesTheNewerConnectionAlone(t *testing.T) {
 	s, nextLink := withLinks(threeMembers)
 	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
@@ -76,6 +78,8 @@ func TestUnusualDigestCredentialsGetTheSameIdentitiesAsInZooKeeper(t *testing.T)
 	})
 }
 
+// If logins are required, digest credentials without a colon or a user name, or with a newline or invalid UTF-8, get
+// AuthFailed.
 func TestUnusualDigestLoginsDoNotBypassRequiredLogins(t *testing.T) {
 	closed := setup{service: func(c *service.Config) { c.Login.RequireLogin = true }}
 	withCluster(t, closed, func(t *testing.T, cluster *testCluster) {
@@ -144,6 +148,7 @@ func TestNamesThatJavaCannotUseAreNotCreated(t *testing.T) {
 	})
 }
 
+// A check op in a multi fails with NoAuth if the caller may not read the znode, even if the same multi has created it.
 func TestCheckNeedsTheReadPermission(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		owner, stranger := cluster.connect(0), cluster.connect(0)

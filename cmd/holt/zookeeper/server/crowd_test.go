@@ -29,6 +29,8 @@ func (p stallingProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn,
 	return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
 }
 
+// While Raft proposals are delayed, three times MaxReconnections clients reconnect. Only MaxReconnections of them are
+// processed at once. The others wait, and all resume their sessions.
 func TestManyClientsThatReconnectDuringAStallAreQueued(t *testing.T) {
 	tier.Slow(t)
 	var stalledUntil atomic.Int64
@@ -65,7 +67,8 @@ func goroutinesCreated() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-// Raft's heartbeats would have to wait behind thousands of runnable goroutines.
+// Delivering two events to many watching clients starts at most half as many goroutines as there are clients. Thousands of
+// runnable goroutines would delay Raft's heartbeats.
 func TestAnEventDoesNotStartAGoroutineForEachClient(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
@@ -88,7 +91,8 @@ func TestAnEventDoesNotStartAGoroutineForEachClient(t *testing.T) {
 	})
 }
 
-// Raft's heartbeats would have to wait behind the handshakes that are runnable.
+// If 1,000 clients begin TLS handshakes at once, at most a quarter of the handshakes start while more than 250 goroutines
+// are runnable. A long run queue would delay Raft's heartbeats.
 func TestConcurrentTLSHandshakesAreNotAllRunnableAtOnce(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients = 1000

@@ -8,7 +8,7 @@ import (
 )
 
 // An allocation for each request adds about a third to the CPU time of a pipelined read.
-func TestDecodingARequestDoesNotAllocate(t *testing.T) {
+func TestHandlingAPingDoesNotAllocate(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		cluster.connect(0)
 		synctest.Wait()

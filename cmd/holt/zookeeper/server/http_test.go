@@ -44,7 +44,9 @@ func (h *httpClient) do(method, target string, result any) int {
 	return w.Code
 }
 
-// Each library orders the children of a lock by the text after its own mark, and watches the one before its own.
+// An HTTP client that queues for a lock between two ZooKeeper clients gets it after the first and before the second. The
+// ZooKeeper clients imitate Curator and kazoo, which sort the lock's children by the text after a marker such as "lock-" and
+// watch their predecessor.
 func TestZooKeeperAndHTTPClientsShareALockQueue(t *testing.T) {
 	for library, style := range map[string]struct{ prefix, mark, query string }{
 		"Curator": {"_c_5d0b8a3e-7c1f-4e55-9a0c-1b2f3d4e5f60-lock-", "lock-", ""},

@@ -82,13 +82,16 @@ func TestAZooKeeperSessionGetsNoResponseBeforeTheImportAndResumesAfterIt(t *test
 	})
 }
 
+// A handshake gets no response if the client has seen a transaction that the imported files lack, or has written since an
+// import that was then replaced. The first zxid of a new epoch is accepted. Once the session has expired, the client is told
+// so.
 func TestAClientThatHasSeenMoreThanWasImportedIsTurnedAway(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		cluster.importLock(false)
 		holder, _, unknown := zooKeeperClients()
 		for _, c := range []*client{holder, unknown} {
 			if c.lastZxid++; handshake(t, cluster.dial(0), c) != nil {
-				t.Errorf("session %#x got a response", c.session)
+				t.Errorf("session %#x got a response with the zxid %#x, want none", c.session, c.lastZxid)
 			}
 		}
 		cluster.wantLogged("the imported files end at 0x300000007")

@@ -89,6 +89,8 @@ func TestALongMultiThatIsCutShortAppliesNothing(t *testing.T) {
 	})
 }
 
+// While the member's limit on the ops of multis in flight is used up, a multi of 2,000 ops waits and a multi of one op
+// succeeds.
 func TestALongMultiWaitsForMemoryWhileShortOnesProceed(t *testing.T) {
 	withNewestVersion(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		table, long, short := cluster.members[0].service.Limits(), cluster.connect(0), cluster.connect(0)
@@ -177,7 +179,8 @@ func TestLargeWritesAreRejectedBeforeClusterVersion9(t *testing.T) {
 	})
 }
 
-// The events of this session are larger than the usual budget of the history.
+// Closing a session with 11,000 ephemeral znodes produces more events than the event buffer normally holds. A client that
+// watches one of the znodes must still stay connected and receive its event.
 func TestTheEndOfAHugeSessionDisconnectsNoWatcher(t *testing.T) {
 	tier.Slow(t)
 	withNewestVersion(t, setup{}, func(t *testing.T, cluster *testCluster) {

@@ -16,6 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A request with an invalid length, or an invalid handshake, closes its connection at once. Another client can still send a
+// request of the maximum size, and no memory stays reserved.
 func TestABadFrameEndsOnlyItsConnection(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		bystander := cluster.connect(0)

@@ -132,7 +132,8 @@ func TestAnExpiredJWTClosesItsConnectionAndThenGrantsNothing(t *testing.T) {
 	})
 }
 
-// No member sees these JWTs expire, because the clients are disconnected at that time.
+// A client whose JWT expired while it was disconnected loses its session if it keeps reconnecting with only that JWT. A
+// client that also sends a valid JWT keeps its session, and so does one that had never logged in.
 func TestResendingOnlyExpiredJWTsDoesNotKeepASession(t *testing.T) {
 	key, verifier, s := jwttest.NewKey("k"), new(struct{ login.JWTVerifier }), threeMembers
 	issuers := jwttest.WriteIssuers(t, key)

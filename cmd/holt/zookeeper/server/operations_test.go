@@ -164,6 +164,8 @@ func TestMultiAndMultiReadReportEachItem(t *testing.T) {
 	})
 }
 
+// Clients always see the built-in /zookeeper, with its children config and quota. If another protocol creates znodes at
+// those paths, reads do not change and no watch fires.
 func TestSystemZnodesHideARealZookeeperZnode(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

@@ -50,7 +50,7 @@ func TestAReadSeesEarlierWritesAndNoLaterOnes(t *testing.T) {
 			check(c.response())
 		}
 		if n := cluster.members[follower].proposals.Load() - proposals; n > int64(version)/10 {
-			t.Errorf("%d writes took %d proposals, so they were not batched", version, n)
+			t.Errorf("%d writes took %d proposals, want at most a tenth as many", version, n)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func TestPipelinedRequestsAreBatchedAndGetTheSameMessagesAsSerialOnes(t *testing
 		}
 	}
 	if proposals > writes/10 {
-		t.Errorf("%d writes took %d proposals, so they were not batched", writes, proposals)
+		t.Errorf("%d writes took %d proposals, want at most a tenth as many", writes, proposals)
 	}
 }
 
@@ -126,7 +126,8 @@ func TestBatchedReadsShareALimit(t *testing.T) {
 	})
 }
 
-// Other clients change a znode while this one pipelines writes and reads with a watch.
+// A client receives events and responses in zxid order while other clients write. An event follows the response that set its
+// watch, and precedes any response that reveals the change.
 func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -218,6 +219,7 @@ func TestPingsAreAnsweredWhileAWriteWaits(t *testing.T) {
 	})
 }
 
+// A check op fails if an earlier setACL in the same pipeline of requests has removed the read permission.
 func TestACheckSeesAnACLThatItsPipelineHasSet(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -230,6 +232,8 @@ func TestACheckSeesAnACLThatItsPipelineHasSet(t *testing.T) {
 	})
 }
 
+// A check op fails if earlier requests in the same pipeline have deleted its znode and recreated it without the read
+// permission.
 func TestACheckSeesTheACLOfAZnodeThatItsPipelineHasRecreated(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

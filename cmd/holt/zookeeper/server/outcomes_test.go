@@ -25,6 +25,7 @@ func countedFailures(s *Server) string {
 	return fmt.Sprint(counted)
 }
 
+// The server keeps separate histograms for the durations of reads, writes and syncs. Pings are not counted.
 func TestDurationsAreCountedByKind(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c, m := cluster.connect(0), cluster.members[0]
@@ -52,6 +53,7 @@ func TestDurationsAreCountedByKind(t *testing.T) {
 	})
 }
 
+// Error responses are counted by code and class: expected results such as NoNode, client errors and server errors.
 func TestErrorsAreCountedByClass(t *testing.T) {
 	withCluster(t, setup{raft: raftfsmtest.Config{DiskReserve: 1 << 20}}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

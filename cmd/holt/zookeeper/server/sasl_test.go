@@ -80,6 +80,8 @@ func (c *client) wantSASLFailure(result code, request encoded) {
 	c.wantClosed(lingerTime)
 }
 
+// A sasl entry in an ACL or a policy admits only connections that have completed a SASL login with that name, and
+// superusers. After a reconnect, the client must log in again.
 func TestSASLNamesMatchACLsAndPolicies(t *testing.T) {
 	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		cluster.write(znode.SetPolicyOp(znode.MustPath("/team"), onlyFor(acl.ID{Scheme: acl.SASL, Name: "kafka"})))

@@ -27,7 +27,8 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 		} {
 			expired := handshake(t, cluster.dial(0), wrong)
 			if expired.timeout != 0 || expired.session != 0 || expired.password != string(make([]byte, 16)) {
-				t.Errorf("session %d was not reported as expired", wrong.session)
+				t.Errorf("resuming session %d returned the timeout %v, the session %d and the password %q, want zeros, which mean expired",
+					wrong.session, expired.timeout, expired.session, expired.password)
 			}
 			expired.wantClosed(lingerTime)
 		}
@@ -45,6 +46,8 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 	})
 }
 
+// Once a session has been resumed on another member, a delayed write from its old connection is not applied, and that
+// connection is closed.
 func TestAReconnectFencesTheWritesOfTheOldConnection(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		old := cluster.connect(0)
@@ -155,6 +158,8 @@ func TestASessionLastsForItsTimeoutAfterTheLastRequest(t *testing.T) {
 	})
 }
 
+// The server closes a connection if its session is killed, if its client is silent for a session timeout, or if no handshake
+// arrives within HandshakeTimeout.
 func TestConnectionsWithoutALiveClientOrSessionAreClosed(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		killed := cluster.connect(0)

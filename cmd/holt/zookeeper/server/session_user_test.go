@@ -186,6 +186,8 @@ func TestAClientThatNeedsNoLoginKeepsItsSession(t *testing.T) {
 	})
 }
 
+// If logins are required, a session without one expires within twice MaxProvisionalTime, even if it requested an hour and
+// keeps reconnecting. A session that logs in stays alive.
 func TestASessionThatNeverLogsInIsShortLived(t *testing.T) {
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
 		open := func() *client { return handshake(t, cluster.dial(0), &client{timeout: time.Hour}) }
@@ -274,7 +276,9 @@ func TestSessionsSurviveSlowPasswordVerificationAfterAReconnect(t *testing.T) {
 	})
 }
 
-// A busy member may apply a takeover and then answer too late, so the next connection finds the session waiting.
+// A client resumes its session, loses the connection before it logs in, and reconnects. It keeps the session although
+// verifying its password then takes two session timeouts. A busy member can cause this by responding to a handshake too
+// late.
 func TestASlowLoginAfterALostHandshakeKeepsTheSession(t *testing.T) {
 	users := &editableUsers{}
 	withCluster(t, users.setup(threeMembers, true), func(t *testing.T, cluster *testCluster) {
@@ -292,6 +296,8 @@ func TestASlowLoginAfterALostHandshakeKeepsTheSession(t *testing.T) {
 	})
 }
 
+// After a failed login, a session expires in about two timeouts, even if its client keeps reconnecting with wrong passwords
+// that are slow to verify.
 func TestSlowLoginsDoNotKeepTheSessionAfterAFailure(t *testing.T) {
 	users := &editableUsers{}
 	withCluster(t, users.setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
@@ -332,6 +338,7 @@ func TestARefusedClientLeavesNoSessionBehind(t *testing.T) {
 	})
 }
 
+// Repeating the same wrong password beyond MaxFailedLogins does not prevent other users at the same address from logging in.
 func TestAStalePasswordDoesNotLockOutItsAddress(t *testing.T) {
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
 		for range 3 * login.MaxFailedLogins {

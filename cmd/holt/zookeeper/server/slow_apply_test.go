@@ -71,7 +71,8 @@ func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 	})
 }
 
-// The followers have deleted the session's ephemerals, so another client may already hold its locks.
+// A session whose closeSession is committed cannot be renewed, even while the leader is still applying it. Other sessions
+// can. The followers have already deleted the session's ephemeral znodes, so another client may hold its locks.
 func TestALeaderThatHasYetToApplyACloseDoesNotRenewTheSession(t *testing.T) {
 	var apply slowApply
 	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
@@ -93,7 +94,8 @@ func TestALeaderThatHasYetToApplyACloseDoesNotRenewTheSession(t *testing.T) {
 	})
 }
 
-// A client that has lost its connection cannot resume its session before Apply has finished.
+// The time that members spend applying a slow transaction does not count toward a session's timeout, because a disconnected
+// client cannot resume its session during that time.
 func TestTheWaitForApplyDoesNotCountAgainstALease(t *testing.T) {
 	var apply slowApply
 	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {

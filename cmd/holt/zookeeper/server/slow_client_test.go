@@ -51,7 +51,8 @@ func TestAClientOnASlowLinkKeepsItsConnectionAndSession(t *testing.T) {
 	}
 }
 
-// The member has no memory for a backlog, so it cannot reach the pings behind the requests.
+// A client that keeps reading responses over a slow link stays connected, although the member has no memory to read ahead to
+// the pings that follow the client's 10,000 requests.
 func TestOutputProgressKeepsAConnectionAliveWhileItsPingsAreUnread(t *testing.T) {
 	s, nextLink := withLinks(setup{})
 	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
@@ -166,7 +167,8 @@ func TestASlowClientDoesNotDelayShutdown(t *testing.T) {
 	}
 }
 
-// The Rust clients ping after two thirds of their timeout.
+// A client that has sent nothing for up to nine tenths of its session timeout receives an event within 100 ms. The Rust
+// clients ping only after two thirds of their timeout.
 func TestASilentClientGetsItsEventsAtOnce(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		c, writer := cluster.connect(cluster.Followers()[0]), cluster.connect(cluster.Leader())

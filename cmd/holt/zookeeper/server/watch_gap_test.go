@@ -24,7 +24,7 @@ func triggers(e znode.Event, key watchKey) bool {
 
 // After random writes, gap.mayHaveFired is true for every watch that their events would trigger, and false for watches in a
 // subtree that has not changed.
-func TestAHistoryGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *testing.T) {
+func TestAnEventBufferGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *testing.T) {
 	rng, machine := rand.New(rand.NewPCG(1, 53)), znode.NewMachine()
 	apply := func(op znode.Op) { machine.Apply(&znode.Txn{Ops: []znode.Op{op}}) }
 	for _, p := range []string{"/busy", "/quiet", "/quiet/a"} {
@@ -49,7 +49,7 @@ func TestAHistoryGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *testing
 					if key := (watchKey{p, kind}); triggers(e, key) {
 						fired++
 						if !g.mayHaveFired(key) {
-							t.Fatalf("mayHaveFired(%v) = false after %s of %s", key, e.Type, e.Path)
+							t.Fatalf("mayHaveFired(%v) = false after %s of %s, want true", key, e.Type, e.Path)
 						}
 					}
 				}

@@ -44,7 +44,7 @@ func TestEachKindOfWatchFiresForItsOwnEvents(t *testing.T) {
 					for _, w := range test.watches {
 						c.send(w)
 						if m := c.response(); m.zxid > max(before, c.session) {
-							t.Error("setting a watch took a zxid")
+							t.Errorf("setting the watch %q advanced the zxid to %d, want at most %d", w, m.zxid, max(before, c.session))
 						}
 					}
 				}
@@ -121,11 +121,13 @@ func TestSetWatchesReportsWhatChangedDuringAReconnect(t *testing.T) {
 	})
 }
 
+// If the event buffer no longer has the events that a watch has missed, its connection is closed. A connection without
+// watches stays open.
 func TestAConnectionIsClosedIfItsEventsAreLost(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		watcher, reader := cluster.connect(0), cluster.connect(0)
 		watcher.ok(watching(opGetData, "/"))
-		// This is the state of a member that has installed a snapshot whose history does not reach back far enough.
+		// This is the state of a member that has installed a snapshot whose event buffer does not reach back far enough.
 		machine := znode.FromState(cluster.latest(0))
 		txn := znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}
 		for range znode.MaxHistoryRecords + 1 {
