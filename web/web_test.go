@@ -71,7 +71,8 @@ func TestMatchingETagsAndHEADRequestsGetNoBody(t *testing.T) {
 		res, body, _ := get(p, "GET", "", c.given)
 		if res.StatusCode != c.want || (body == "") != (c.want == 304) || res.Header.Get("Etag") != etag ||
 			res.Header.Get("Cache-Control") != "no-cache" || res.Header.Get("Content-Security-Policy") == "" {
-			t.Errorf("If-None-Match %s: status %d, want %d with the ETag, no-cache and the policy; headers: %v", c.given, res.StatusCode, c.want, res.Header)
+			t.Errorf("If-None-Match %s: status %d, %d bytes and headers %v, want %d with the ETag, no-cache, the policy, and a body only for 200",
+				c.given, res.StatusCode, len(body), res.Header, c.want)
 		}
 	}
 	if other, _, _ := get(p, "GET", "config.json", ""); other.Header.Get("Etag") == etag {
@@ -107,7 +108,7 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 			}
 		}
 		if got, err := io.ReadAll(body); err != nil || string(got) != source {
-			t.Errorf("Accept-Encoding %q: the body differs from the source: %v", accept, err)
+			t.Errorf("Accept-Encoding %q: read %.40q (%d bytes), %v, want the %d bytes of main.js", accept, got, len(got), err, len(source))
 		}
 		etags[wantGzip] = h.Get("Etag")
 		r.Header.Set("If-None-Match", h.Get("Etag"))
@@ -143,7 +144,7 @@ func TestServeWritesNothingForAnUnknownFile(t *testing.T) {
 	p := newPages(t, Config{})
 	for _, name := range []string{"static", "nothing.js", "../web.go", "%2e%2e/web.go", "/", "static/index.html", "index.html/"} {
 		if res, body, ok := get(p, "GET", name, ""); ok || body != "" || len(res.Header) != 0 {
-			t.Errorf("Serve(%q) wrote the headers %v and the body %q, want false and no output", name, res.Header, body)
+			t.Errorf("Serve(%q) = %t with the headers %v and the body %q, want false and no output", name, ok, res.Header, body)
 		}
 	}
 }

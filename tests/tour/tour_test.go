@@ -59,6 +59,7 @@ func TestStepsAreExtractedFromADocumentAndComparedWithOutput(t *testing.T) {
 	}
 }
 
+// A "<!-- test: COMMAND -->" comment in a document becomes a step at that position, and its output is not compared.
 func TestASetUpStepRunsInOrderAndMayPrintAnything(t *testing.T) {
 	steps := Steps("<!-- test: prepare -->\n```sh\n$ one\n1\n```\n")
 	if len(steps) != 2 || steps[0].Command != "prepare" {
@@ -69,6 +70,7 @@ func TestASetUpStepRunsInOrderAndMayPrintAnything(t *testing.T) {
 	}
 }
 
+// A shell loop in a document is parsed as one command, up to the first "done" that is not indented.
 func TestALoopContinuesUpToItsUnindentedEnd(t *testing.T) {
 	const loop = "while a; do\n  while b; do\n  done\ndone >log &"
 	steps := Steps("```sh\n$ " + loop + "\noutput\n```\n")

@@ -232,6 +232,8 @@ func TestATeamMemberInAClosedCluster(t *testing.T) {
 	}
 }
 
+// Without a configured superuser, the Access view points to HOLT_SUPER, and offers to create neither policies nor
+// users.
 func TestAccessSaysThatADefaultClusterNeedsASuperuser(t *testing.T) {
 	t.Parallel()
 	p := chromium.Open(t, serve(t, nil).URL+"/ui/#/access", Options{})

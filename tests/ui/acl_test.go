@@ -158,7 +158,7 @@ func TestTheACLTabShowsTheCurrentACL(t *testing.T) {
 	p.See("You have no permission to edit its data")
 }
 
-// Polling also stops once the read is denied.
+// The UI polls a znode's ACL on the ACL tab, but not on the Data tab or after a read has been denied.
 func TestTheACLTabPollsOnlyWhileItIsVisible(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -228,7 +228,7 @@ func TestTheACLOfAnUnreadableZnodeCanBeEditedWithTheAdminPermission(t *testing.T
 
 // The UI does not request a denied znode's data on every retry, but still notices when the znode becomes readable or is
 // deleted.
-func TestADeniedReadIsNotRepeatedUntilItIsPermitted(t *testing.T) {
+func TestADeniedReadIsNotSentOnEveryRetry(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
@@ -260,6 +260,7 @@ func TestADeniedReadIsNotRepeatedUntilItIsPermitted(t *testing.T) {
 	p.See("There is no znode at this path.")
 }
 
+// The Stat tab shows that the ACL has changed without downloading the znode's unchanged 300 KiB value again.
 func TestTheStatTabDoesNotDownloadALargeValueAgain(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

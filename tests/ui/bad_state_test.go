@@ -49,7 +49,8 @@ func TestInvalidURLFragments(t *testing.T) {
 	p.See("data", "Live")
 }
 
-// A view that updates the URL does not cancel a pending navigation.
+// If the URL changes to the Cluster view and a tab of the old view is clicked before the UI reacts, the Cluster view
+// still opens and keeps its URL.
 func TestAPendingNavigationIsKept(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -61,6 +61,8 @@ func TestAClickSurvivesAWrite(t *testing.T) {
 	p.See("41 42")
 }
 
+// When a znode's data changes, the viewer keeps the selected page, the parts loaded with "Show more" and the folded
+// keys.
 func TestAViewerKeepsItsStateWhenTheDataChanges(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -219,7 +221,8 @@ func TestACancelledPressDoesNothing(t *testing.T) {
 	})
 }
 
-// The label of a change pushes a row's link aside, so that the release lands on the row.
+// A click on the session link in a tree row opens only the session, even if the label "changed" pushes the link aside
+// between the press and the release. Going back shows the znode that was selected before.
 func TestAClickOnALinkThatMovesDoesNotAlsoSelectItsRow(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

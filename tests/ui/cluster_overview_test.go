@@ -61,6 +61,8 @@ func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	findings.See("The cluster has two voters")
 }
 
+// The header shows a warning for an exceeded quota, and a critical problem instead while the quorum is lost. During
+// that time, the overview suggests holt recover and refuses to remove a member.
 func TestTheHeaderShowsTheMostSevereFinding(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -100,6 +102,7 @@ func TestTheHeaderShowsTheMostSevereFinding(t *testing.T) {
 	p.Until("the header still has a finding", `["risk", "warning"].includes(document.body.dataset.severity)`)
 }
 
+// The dialog for removing an unreachable member removes nothing if the member responds again before the user confirms.
 func TestAMemberThatComesBackIsNotRemoved(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -209,7 +209,7 @@ func TestExportsAndLargeSubtreesAreCompared(t *testing.T) {
 	p.See("Stopped. Only ")
 }
 
-// A copied difference can be edited, on any screen.
+// The Compare view copies a differing value to the other subtree, where it is then changed with find and replace.
 func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 	tier.Long(t)
 	eachVariant(t, onPhone, func(t *testing.T, o Options) {

@@ -78,7 +78,8 @@ func runStream(ctx context.Context, t *testing.T, arguments string) string {
 	return status
 }
 
-// The curl commands of every view work. web/tests/curl.test.js checks that unusual names are quoted correctly.
+// The curl commands shown in the Tree, Sessions, Locks, Watches, Events and Cluster views return 200 in a shell.
+// web/tests/curl.test.js checks that unusual names are quoted correctly.
 func TestCurlCommandsOfViews(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -203,6 +204,8 @@ func TestTheFirstStepsWorkAsPrinted(t *testing.T) {
 	}
 }
 
+// The shell commands that the UI shows for creating an ephemeral znode and for saving a subtree as YAML have that
+// effect.
 func TestTheCommandsForAnEphemeralAndADocumentWorkAsPrinted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -75,7 +75,8 @@ func copied(p *Page, element string) string {
 	})(document.querySelector(`+quote(element)+`))`)
 }
 
-// Copying yields the stored text, whether by the button, without the Clipboard API, or from a selection.
+// Text is copied as stored, from a selection or by a button, even if the Clipboard API fails. A selection in the JSON
+// viewer is copied as indented JSON.
 func TestCopyingYieldsTheStoredText(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -138,7 +139,8 @@ func TestLargeAndRawData(t *testing.T) {
 	}
 }
 
-// The Stat and Watches tabs describe a znode.
+// The Stat tab describes an ephemeral znode, updates after a write, and links to its session. The Watches tab of its
+// parent lists a persistent watch.
 func TestStatAndWatchersOfAZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -192,7 +194,7 @@ func TestAZnodeIsDeletedWhileItIsShown(t *testing.T) {
 	p.See("There is no znode at this path.")
 }
 
-func TestJSONSiblingsLineUp(t *testing.T) {
+func TestTheJSONViewerAlignsSiblingKeysAndIndentsNestedKeys(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)

@@ -103,6 +103,8 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 	})
 }
 
+// Importing a document and undoing the import both keep another client's changes to other keys. Each is refused if one
+// of the imported keys has changed in the meantime.
 func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
 	onEachSite(t, func(t *testing.T, s site, o Options) {
 		s.put("/app/db/host", "old")
@@ -171,6 +173,8 @@ func TestAnImportStoresTheValuesInItsPlan(t *testing.T) {
 	p.See("1 to change, 1 to add", "Change /app/ratio 3 number → mapping")
 }
 
+// By default, an import treats quoted values as strings. With "Keep quoted numbers" toggled, it stores them as a number
+// and a list.
 func TestAnImportCanInferTheTypesOfQuotedValues(t *testing.T) {
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
@@ -237,6 +241,8 @@ func TestEditingYAMLLeavesHostileZnodesUnchanged(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
+// The YAML editor refuses to remove a znode that has ephemeral children. If the subtree is deleted during the edit, the
+// editor says so and can recreate it from the text.
 func TestSavingYAMLReportsEphemeralChildrenAndADeletedSubtree(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

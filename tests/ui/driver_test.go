@@ -162,6 +162,7 @@ func TestOnlyTabsOfOneBrowserContextShareStorage(t *testing.T) {
 	}
 }
 
+// The test browser's Options select dark mode and the window size, and can disable JavaScript.
 func TestOptionsSetTheSchemeTheSizeAndScripting(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

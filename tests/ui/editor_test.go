@@ -90,7 +90,7 @@ func TestTheEditorFallsBackToATextArea(t *testing.T) {
 	p.See("Saved: version 1.")
 }
 
-func TestTheEditorParsesYAML(t *testing.T) {
+func TestTheEditorAcceptsValidYAMLAndLocatesASyntaxError(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)

@@ -124,6 +124,7 @@ func TestEventsOpenWithTheRecentPast(t *testing.T) {
 	checkAppearance(p, "events with their past")
 }
 
+// With HOLT_HISTORY_BYTES=0, the Events view shows no earlier changes, but still shows new ones.
 func TestEventsOpenEmptyWithoutAHistory(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -222,6 +222,8 @@ func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
 	d.See("oldxxx")
 }
 
+// The History tab opens the diff of the newest change for a value of several lines, but not for a short value that fits
+// into its row.
 func TestTheNewestChangeIsExpandedOnlyIfItsSummaryIsAbridged(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -166,7 +166,7 @@ func TestTheUIIsOfflineWhileItsMemberIsDown(t *testing.T) {
 	p.See("Live", "No sessions, as of")
 }
 
-// If the server's event history does not go back far enough, the UI reads everything again.
+// If the server's event buffer does not go back far enough, the UI reads everything again.
 func TestTheUIReloadsAfterMissingTooManyEvents(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

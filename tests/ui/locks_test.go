@@ -110,6 +110,8 @@ func TestTheLocksView(t *testing.T) {
 	})
 }
 
+// The Lock tab appears once a znode has a lock entry as a child. For other znodes, "Show lock queue" in the menu
+// reports that there are no holders or waiters.
 func TestOnlyALockHasTheLockTab(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -215,6 +217,8 @@ func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 	})
 }
 
+// The start page shows lock holders and live ephemeral znodes, but no nested configuration values. It sends no request
+// for an individual lock.
 func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

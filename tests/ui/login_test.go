@@ -156,6 +156,8 @@ func TestThePageFollowsTheUser(t *testing.T) {
 	p.Find("option", "/app/customer bookmark")
 }
 
+// A cluster without accounts accepts any name and password. The UI labels such a login as unverified, also after a
+// reload.
 func TestAMadeUpLoginIsShownAsUnverified(t *testing.T) {
 	t.Parallel()
 	p := chromium.Open(t, serve(t, nil).URL+"/ui/", Options{})
@@ -203,6 +205,8 @@ func TestTheUIReportsAnExpiredProxyLoginAndRecovers(t *testing.T) {
 	}
 }
 
+// If a proxy adds a JWT that the member is not configured to accept, the UI reports the rejected proxy login, and does
+// not claim that the cluster requires a login.
 func TestAnOpenClusterRejectsATokenFromAProxy(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

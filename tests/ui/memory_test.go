@@ -25,7 +25,8 @@ func retainedMemory(p *Page) (nodes, listeners, heap float64) {
 	return p.Metric("Nodes"), p.Metric("JSEventListeners"), p.Metric("JSHeapUsedSize") / (1 << 20)
 }
 
-// The memory of a long-lived page does not grow with navigation, dialogs or other clients' changes.
+// Each round of navigation, dialogs and another client's write adds fewer than 50 DOM nodes and 5 listeners on average.
+// The heap grows by less than 1 MiB plus 0.05 MiB per round.
 func TestPageMemoryStaysBounded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -20,6 +20,8 @@ func awaitUncut(p *Page, rows string, texts []string) {
 	})
 }
 
+// When long names of sibling znodes are shortened, the part in which they differ stays visible in the tree and in the
+// table of children, on a desktop and on a phone.
 func TestSiblingsShowThePartInWhichTheyDiffer(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -77,7 +77,8 @@ func TestANarrowWindowDoesNotChangeTheWidthOfTheTree(t *testing.T) {
 	p.Until("the tree has its default width after a reload", hasDefaultWidth)
 }
 
-// A browser has six connections to a member, so pages that were left must not keep their streams.
+// The UI still gets live updates after it is loaded eight times in one tab and the user goes back. A browser has six
+// connections to a member, so pages in its back/forward cache must not keep their streams.
 func TestTheUIIsLiveAfterManyPagesAndBack(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

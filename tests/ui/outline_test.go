@@ -123,6 +123,8 @@ func TestRepeatedEditsOfOneValue(t *testing.T) {
 	}
 }
 
+// Text typed into a value's inline field is kept when another client changes and then deletes the znode. Saving it then
+// reports that the znode is missing.
 func TestTypingSurvivesChangesAndDeletion(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -165,6 +167,8 @@ func TestAClusterWithABannerAsksBeforeSavingAValue(t *testing.T) {
 	wantData(t, m, "/flag", "on")
 }
 
+// The table of descendants omits and counts an unreadable znode. Saving a read-only znode there shows "Permission
+// denied" and keeps the typed text.
 func TestDeniedZnodesAreNeitherShownNorEdited(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -181,6 +185,8 @@ func TestDeniedZnodesAreNeitherShownNorEdited(t *testing.T) {
 	p.Value("Value of /app/db/host", "two")
 }
 
+// In read-only mode, the outline (the table of descendants), a znode's value and the History tab have no buttons that
+// write.
 func TestAReadOnlyOutlineHasNoControlsForChanges(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -267,6 +273,8 @@ func TestTheStartPageShowsSubtreesCollapsedUntilTheyAreExpanded(t *testing.T) {
 	})
 }
 
+// To show three writes, an outline (the table of descendants) of 900 znodes downloads at most twice as much as one of
+// 10.
 func TestTheDownloadAfterAWriteDoesNotGrowWithTheOutline(t *testing.T) {
 	t.Parallel()
 	download := func(children int) int {
@@ -294,6 +302,8 @@ func TestTheDownloadAfterAWriteDoesNotGrowWithTheOutline(t *testing.T) {
 	}
 }
 
+// The tree, the table of children and the Locks view sort numbers in names by value, so 2 precedes 10. Sequential
+// znodes are sorted by their sequence number.
 func TestListsAreInNaturalOrder(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

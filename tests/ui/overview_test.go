@@ -66,6 +66,8 @@ func TestUncommonActionsAreInAMenu(t *testing.T) {
 	})
 }
 
+// While a follower is down, the Sessions, Watches, Events and Tree views say "Degraded". The warning ends when it
+// restarts.
 func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -53,6 +53,8 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 	})
 }
 
+// While an application takes locks and processes jobs, the last row of the outline (the table of descendants) keeps its
+// position. The column of values is at least as wide as that of names.
 func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -223,7 +223,7 @@ func TestAMissingZnodeKeepsItsRestoreButtonWhileItIsReadAgain(t *testing.T) {
 	}
 }
 
-// A read that fails with a transient error is retried, regardless of other events.
+// After a read gets 429, the UI says that the server is busy, retries by itself, and then shows the data.
 func TestAReadThatIsRefusedIsTriedAgain(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -25,6 +25,8 @@ func teamSite(t *testing.T) site {
 // denial matches the messages about a request that was denied.
 var denial = regexp.MustCompile(`Permission denied|no permission to (read this|list)|no_auth`)
 
+// A user who may access only their team's subtrees visits the views in random order. Each view shows a new write, as a
+// value or a notification, and none shows a denial or asks for a login.
 func TestEveryViewStaysLiveForATeamMember(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.SeedRange(t, 1) {
@@ -78,12 +80,14 @@ func visitEveryView(t *testing.T, seed uint64) {
 			p.See(first + " changed")
 		}
 		if text, err := p.Text(); err != nil || denial.MatchString(text) || p.Has("button", "Sign in") {
-			t.Errorf("%s shows a denial or asks for a login: %s %v", v.route, text, err)
+			t.Errorf("%s shows %q (error %v), want neither a denial nor a Sign in button", v.route, text, err)
 		}
 	}
 }
 
-func TestATeamMemberSearchesAndCreatesFromTheRoot(t *testing.T) {
+// For a user who cannot read the root, the tree and the search cover their team's subtrees, and the create dialog
+// proposes one of those as the parent.
+func TestATeamMemberIsOfferedTheirOwnSubtreesAtTheRoot(t *testing.T) {
 	t.Parallel()
 	s := teamSite(t)
 	p := s.open("", Options{})
@@ -164,6 +168,6 @@ func TestATeamEditsDeletesUndoesAndImportsAtTheRootOfItsSubtree(t *testing.T) {
 	// While the subtree was deleted, the tree had nothing to show below /teams, and it may not have been read again yet.
 	p.See("teams no access any other children are hidden pay")
 	if text, err := p.Text(); err != nil || denial.MatchString(text) {
-		t.Errorf("the page shows a denial: %s %v", text, err)
+		t.Errorf("after the import, the page shows %q (error %v), want no denial", text, err)
 	}
 }

@@ -34,8 +34,8 @@ const (
 
 func registerPath(i int) string { return fmt.Sprintf("/register-%d", i) }
 
-// Clients that pipeline requests and move between members keep all of ZooKeeper's guarantees while members are killed and
-// frozen. checkHistory lists the guarantees.
+// While members are killed and frozen, ZooKeeper clients that pipeline requests and move between members get
+// linearizable writes, monotonic reads and ordered watch events, and their sessions do not expire early.
 func TestHistoriesUnderFaults(t *testing.T) {
 	t.Parallel()
 	t.Run("leader", func(t *testing.T) {

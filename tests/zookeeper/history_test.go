@@ -76,7 +76,7 @@ func checkHistory(t *testing.T, truth *properties.Truth, workers []*worker) {
 	}
 }
 
-// readTruth reads all transactions from a member's history over HTTP.
+// readTruth reads all transactions from a member's event buffer over HTTP.
 func readTruth(t *testing.T, c *zktest.Cluster) *properties.Truth {
 	const lastPath = "/last"
 	_, err := c.Client(0).Put(t.Context(), lastPath, nil, client.CreateOnly())
@@ -90,7 +90,7 @@ func readTruth(t *testing.T, c *zktest.Cluster) *properties.Truth {
 		message, err := stream.Next()
 		check(t, err)
 		if message.Event == "reset" {
-			t.Fatal("the test wrote more than a member's history retains")
+			t.Fatal("the test wrote more than a member's event buffer retains")
 		}
 		if message.Event != "message" {
 			continue
@@ -350,7 +350,8 @@ func registerModel() porcupine.Model {
 	return model.ToModel()
 }
 
-// The model accepts either outcome of an unanswered write, but not one that changes after the connection was fenced.
+// In the model of the linearizability check, a write with an unknown outcome may or may not be applied, but two reads
+// that start after the write has ended must return the same value.
 func TestRegisterModelRejectsLateWrites(t *testing.T) {
 	write := porcupine.Operation{Input: &rawRequest{op: opSetData, data: []byte("new"), argument: anyVersion},
 		Output: registerOutput{unknown: true}, Call: 1, Return: 2}

@@ -12,7 +12,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// The example in docs/clients.md waits for a lock that an HTTP client holds, and that client sees its other recipes.
+// The Java example in docs/clients.md waits for a lock that an HTTP client holds. It then wins an election, prints a
+// changed configuration value, registers a service and exits with status 0.
 func TestExampleOfTheJavaPage(t *testing.T) {
 	tier.Long(t)
 	page, err := os.ReadFile(filepath.Join(bin.Root, "docs", "clients.md"))

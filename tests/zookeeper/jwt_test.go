@@ -12,8 +12,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// Each client adds eleven JWTs to one connection, and resends them all after its member is killed. By then, all but the
-// last have expired.
+// kazoo and the Java client keep their identity while they add eleven JWTs to one connection, and after their member is
+// killed. They then resend all eleven, and the ten expired JWTs do not count as failed logins.
 func TestClientsSurviveTenJWTRotationsAndAFailover(t *testing.T) {
 	tier.Long(t)
 	const lifetime, rotation = 6 * time.Second, 2 * time.Second

@@ -130,7 +130,7 @@ func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 	defer holder.disconnect()
 	send := func(r rawRequest) {
 		if frames, err := holder.pipeline(r); err != nil || frames[0].code != codeOK || !changesTree(&frames[0].result) {
-			t.Fatalf("a request of the holder failed: %v", err)
+			t.Fatalf("the holder's request with op %d returned %.300s, %v, want a successful write", r.op, fmt.Sprint(frames), err)
 		}
 	}
 	if err := holder.connect(c.Addrs()[0]); err != nil {

@@ -30,7 +30,7 @@ func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
 		args = append(append([]string{"session"}, args...), "--endpoints", asked.URL)
 		out, err := bin.Command(t.Context(), args...).CombinedOutput()
 		if err != nil || !regexp.MustCompile(pattern).Match(out) {
-			t.Errorf("holt %q: %v, and the output does not match %s:\n%s", args, err, pattern, out)
+			t.Errorf("holt %q returned %v, want success and output that matches %s; it printed:\n%s", args, err, pattern, out)
 		}
 	}
 	for metric, want := range map[string]float64{"holt_zookeeper_sessions": 1, "holt_zookeeper_watches": 2, `holt_zookeeper_requests_total{op="exists"}`: 1} {

@@ -237,11 +237,12 @@ func requireSequencesContinue(t *testing.T, conn *zk.Conn, tree map[string]clien
 		continued++
 	}
 	if continued < len(tree)/2 {
-		t.Errorf("only %d of %d znodes accepted a sequential child", continued, len(tree))
+		t.Errorf("only %d of %d znodes accepted a sequential child, want at least half", continued, len(tree))
 	}
 	t.Logf("compared %d znodes and continued %d sequences", len(tree), continued)
 }
 
+// In bash, a step of the migration in docs/from-zookeeper.md stops with an error when an ssh or holt command fails.
 func TestARunbookStepStopsWhenOneServerFails(t *testing.T) {
 	checkFailingSteps(t, "bash")
 }

@@ -98,7 +98,8 @@ func TestSlowLinksMatchZooKeeper(t *testing.T) {
 	}
 }
 
-// The holder's member is cut off from its peers, while its send buffer holds responses for several timeouts.
+// When a member is cut off from its peers, a client on a slow link is disconnected before another client sees its
+// ephemeral znode deleted, although the member has buffered responses that would last for several session timeouts.
 func TestASlowHolderIsDisconnectedBeforeItsLockIsReleased(t *testing.T) {
 	tier.Integration(t)
 	const timeout = 3 * time.Second // The session expires before the member turns its clients away.
@@ -128,6 +129,8 @@ func TestASlowHolderIsDisconnectedBeforeItsLockIsReleased(t *testing.T) {
 	}
 }
 
+// A client gives up resuming its session on a frozen member, and reconnects to the leader. That connection still works
+// after the frozen member has continued and processed the old handshake.
 func TestAHandshakeAbandonedAtAPausedMemberDisplacesNoConnection(t *testing.T) {
 	t.Parallel()
 	cluster := zktest.Start(t, bin, 3, nil)

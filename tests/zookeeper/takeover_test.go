@@ -62,7 +62,8 @@ func (x *takeover) switchOver() {
 	}
 }
 
-// A kazoo lock and a Curator leader latch each have a holder and two waiters while three servers are replaced.
+// A kazoo lock and a Curator leader latch keep their holders and waiters when holt replaces three ZooKeeper servers,
+// and when holt's leader restarts. After a release, each passes to a waiter.
 func TestLocksAndLeadersSurviveATakeover(t *testing.T) {
 	tier.Long(t)
 	requireKazoo(t)
@@ -107,7 +108,8 @@ func (x *takeover) childOwners(path string) map[string]int64 {
 	return owners
 }
 
-// Two SolrCloud nodes keep their sessions and continue to replicate a collection.
+// When holt replaces their ZooKeeper servers, two SolrCloud nodes keep their sessions, continue to replicate a
+// collection, and can create another.
 func TestSolrContinuesAfterATakeover(t *testing.T) {
 	tier.Long(t)
 	const collections = "/admin/collections?action="
@@ -136,8 +138,9 @@ func TestSolrContinuesAfterATakeover(t *testing.T) {
 	}
 }
 
-// Two ClickHouse replicas continue without a restart, and still recognize an insert from before the switch as a duplicate.
-// ClickHouse never resumes a session, so each replica opens a new one and replaces its own ephemeral znodes.
+// When holt replaces their ZooKeeper servers, two ClickHouse replicas continue without a restart, and still recognize
+// an earlier insert as a duplicate. ClickHouse never resumes a session, so each replica opens a new one and replaces
+// its own ephemeral znodes.
 func TestClickHouseContinuesAfterATakeover(t *testing.T) {
 	tier.Long(t)
 	x := prepareTakeover(t, ensemble.NewQuorum(t, 3).Start().Servers...)

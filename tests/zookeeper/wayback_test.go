@@ -30,7 +30,8 @@ func TestExportContinuesOnZooKeeper(t *testing.T) {
 	requireExportMatches(t, c, cli, "3.8", "")
 }
 
-// This is TestExportContinuesOnZooKeeper for ZooKeeper 3.9, with and without its digest check.
+// ZooKeeper 3.9, with and without its digest check, loads an export and has the same tree as holt. Further writes
+// produce the same sequential names and versions on both systems.
 func TestExportContinuesOnZooKeeper39(t *testing.T) {
 	tier.Long(t)
 	classPath := zooKeeper39(t)
@@ -57,7 +58,7 @@ func requireExportMatches(t *testing.T, c *zktest.Cluster, cli *superuserCLI, ve
 	check(t, err)
 	want := readTree(t, holt)
 	if len(want) < 10 {
-		t.Fatalf("the sequences left only %d znodes", len(want))
+		t.Fatalf("the sequences left only %d znodes, want at least 10", len(want))
 	}
 	dir := t.TempDir()
 	q := newQuorumFor(t, cli.run(0, "export", "/", "--to-zookeeper", dir), properties...)
@@ -86,7 +87,7 @@ func requireExportMatches(t *testing.T, c *zktest.Cluster, cli *superuserCLI, ve
 		}
 	}
 	if created < len(want)/2 {
-		t.Errorf("only %d of %d znodes accepted a sequential child", created, len(want))
+		t.Errorf("only %d of %d znodes accepted a sequential child, want at least half", created, len(want))
 	}
 	if harness.Long() {
 		continued := readTree(t, zooKeeper)
@@ -185,7 +186,7 @@ func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
 		})
 	}
 	if exists, _, err := conn.Exists("/lasting"); !exists {
-		t.Errorf("the znode with a long TTL is gone (%v)", err)
+		t.Errorf("Exists(/lasting) = false, %v, want true, because its TTL is 100h", err)
 	}
 	requireHealthyLogs(t, q, "3.8")
 }
@@ -253,7 +254,7 @@ func TestExportReplacesTheTreeOfAServerWithOldFiles(t *testing.T) {
 	}
 }
 
-func TestExportWarnsThatZooKeeperRequiresNoLogin(t *testing.T) {
+func TestAnExportToZooKeeperWarnsIfTheClusterRequiresALogin(t *testing.T) {
 	t.Parallel()
 	_, cli := startWithSuperuser(t, 1, harness.Env{"HOLT_REQUIRE_LOGIN": "true"})
 	requireText(t, cli.run(0, "export", "--to-zookeeper", t.TempDir()), "WARNING: this cluster requires a login")

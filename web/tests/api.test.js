@@ -29,8 +29,9 @@ test("a write is retried with the same idempotency key if its response is lost, 
   const response = await api.write("PUT", "/v1/znodes/a", { body: "x" })
   assert.deepEqual(await response.json(), { stat: { version: 3 } })
   assert.equal(response.etag, '"3.9"') // If-Match needs the strong form.
-  assert.equal(sent.length, 5)
-  assert.equal(new Set(sent.map((s) => s.key)).size, 1)
+  assert.equal(sent.length, 5, `the number of attempts is ${sent.length}, want 5`)
+  assert.equal(new Set(sent.map((s) => s.key)).size, 1,
+    `the number of idempotency keys is ${new Set(sent.map((s) => s.key)).size}, want 1`)
 })
 
 test("a write has an unknown outcome unless a response proves that no attempt was applied", async (t) => {
@@ -72,7 +73,7 @@ test("a write without an idempotency key is sent once, and a lost response is an
   let requests = 0
   t.mock.method(globalThis, "fetch", async () => { requests++; throw new TypeError("the connection was reset") })
   await assert.rejects(new Api().writeOnce("POST", "/v1/users/ann/tokens"), { code: "outcome_unknown" })
-  assert.equal(requests, 1)
+  assert.equal(requests, 1, `the number of requests is ${requests}, want 1`)
 })
 
 test("a redirected write has an unknown outcome, and the next one is not sent until the proxy lets a read through", async (t) => {

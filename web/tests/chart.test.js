@@ -18,7 +18,7 @@ test("the value axis has a few round steps that cover the maximum", () => {
   assert.equal(valueTicks(0).at(-1), 1)
   for (let max = 0.001; max < 1e7; max *= 1.07) {
     const ticks = valueTicks(max)
-    assert.ok(ticks.length >= 3 && ticks.length <= 6 && ticks.at(-1) >= max * 0.999999 && ticks.at(-2) < max, `${max}: ${ticks}`)
+    assert.ok(ticks.length >= 3 && ticks.length <= 6 && ticks.at(-1) >= max * 0.999999 && ticks.at(-2) < max, `valueTicks(${max}) = ${ticks}, want 3 to 6 ticks that just cover it`)
   }
 })
 

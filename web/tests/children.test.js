@@ -98,10 +98,10 @@ test("a change, a create and a delete download about as many bytes beside 900 zn
     assert.deepEqual(await s.update(), s.expected())
     costs.push(s.downloaded.length)
   }
-  assert.ok(costs[1] < 1.1 * costs[0], `the downloads have ${costs} bytes`)
+  assert.ok(costs[1] < 1.1 * costs[0], `the downloads have ${costs} bytes, want less than 10% growth`)
 })
 
-test("the outline shows one page of a growing queue, and keeps the other directories unfolded", async (t) => {
+test("the table of descendants shows one page of a growing queue, and keeps the other directories unfolded", async (t) => {
   const s = serve(t, "/d", { "/d/db/port": "1", "/d/jobs/item-0000000000/taken": "" })
   s.d.choices.set("/d/jobs", true)
   assert.deepEqual(await s.update(), ["/d/db=", "/d/db/port=1", "/d/jobs=", "/d/jobs/item-0000000000="])
@@ -111,7 +111,7 @@ test("the outline shows one page of a growing queue, and keeps the other directo
   assert.equal((await s.update()).at(-1), "/d/jobs/item-0000000050=job")
 })
 
-test("the outline converges although writes and failures interleave with its reads", async (t) => {
+test("after random writes and failures during its reads, one more update makes the table of descendants match the server", async (t) => {
   for (let seed = 1; seed <= 20; seed++) {
     let state = seed
     const random = (n) => (state = (state * 48271) % 2147483647) % n
@@ -168,7 +168,7 @@ test("the name column widens beyond 32 characters only if most names are that lo
   assert.equal(nameColumnLength([62, 70, 6]), 70)
 })
 
-test("children are in natural order unless they take several pages", async (t) => {
+test("numeric names are sorted by value (2 before 10), but as text if the children take several pages", async (t) => {
   const numbered = (dir, n) => Object.fromEntries(Array.from({ length: n }, (_, i) => [`${dir}/${i}`, ""]))
   const s = serve(t, "/d", numbered("/d", 11))
   assert.deepEqual((await s.update()).slice(0, 3), ["/d/0=", "/d/1=", "/d/2="])

@@ -69,7 +69,7 @@ test("each kind of difference can be copied to either side and undone", async (t
     ["a", "/gone", { "/a/gone": undefined, "/a/gone/below": undefined }], ["a", "/new", { "/a/new": "3", "/a/new/below": "4" }], ["b", "/new", { "/b/new": undefined, "/b/new/below": undefined }],
   ]) {
     const d = w.at(path)
-    assert.equal(await w.copy(to, path), true)
+    assert.equal(await w.copy(to, path), true, `copying ${path} to ${to} was refused`)
     assert.deepEqual({ ...w.data() }, JSON.parse(JSON.stringify({ ...original, ...want })), `${path} to ${to}`)
     await undo(w)
     assert.deepEqual(w.data(), original, `${path} to ${to}, undone`)
@@ -79,18 +79,18 @@ test("each kind of difference can be copied to either side and undone", async (t
 
 test("several differences are copied in one transaction and undone in one", async (t) => {
   const w = await setUpComparison(t, sample), original = w.data()
-  assert.equal(await w.copy("b", "/changed", "/gone", "/new"), true)
-  assert.equal(w.writes.length, 1)
+  assert.equal(await w.copy("b", "/changed", "/gone", "/new"), true, "copying three differences was refused")
+  assert.equal(w.writes.length, 1, `the number of writes after the copy is ${w.writes.length}, want 1`)
   assert.deepEqual(w.data(), { "/a": "", "/a/changed": "x", "/a/gone": "1", "/a/gone/below": "2", "/b": "", "/b/changed": "x", "/b/gone": "1", "/b/gone/below": "2" })
   await undo(w)
-  assert.equal(w.writes.length, 2)
+  assert.equal(w.writes.length, 2, `the number of writes after the undo is ${w.writes.length}, want 2`)
   assert.deepEqual(w.data(), original)
 })
 
 test("a copy does not overwrite a znode whose version repeats after a wipe", async (t) => {
   const w = await setUpComparison(t, sample)
   w.set("/b/changed", { data: "reseeded", stat: { mtime: 2 } })
-  assert.equal(await w.copy("b", "/changed"), false)
+  assert.equal(await w.copy("b", "/changed"), false, "the copy over the reseeded znode was not refused")
   assert.equal(w.data()["/b/changed"], "reseeded")
 })
 
@@ -99,21 +99,21 @@ test("a copy is not undone after a wipe", async (t) => {
   await w.copy("b", "/changed")
   w.app.api.epoch++
   await undo(w)
-  assert.equal(w.writes.length, 1)
+  assert.equal(w.writes.length, 1, `the number of writes after the refused undo is ${w.writes.length}, want 1`)
 })
 
 test("a copy writes nothing if a target has changed since the comparison", async (t) => {
   const w = await setUpComparison(t, sample)
   w.set("/b/changed", { data: "theirs", stat: { version: 1 } })
   const original = w.data()
-  assert.equal(await w.copy("b", "/changed"), false)
-  assert.equal(await w.copy("b", "/changed", "/gone", "/new"), false)
+  assert.equal(await w.copy("b", "/changed"), false, "the copy over a changed target was not refused")
+  assert.equal(await w.copy("b", "/changed", "/gone", "/new"), false, "a batch with one changed target was not refused")
   w.set("/b/gone", { data: "theirs" })
-  assert.equal(await w.copy("b", "/gone"), false)
+  assert.equal(await w.copy("b", "/gone"), false, "the copy over a newly created target was not refused")
   assert.deepEqual(w.data(), { ...original, "/b/gone": "theirs" })
   // The target changes between the last read and the write.
   w.onWrite = () => errorResponse(50, 409, "bad_version")
-  assert.equal(await w.copy("a", "/new"), false)
+  assert.equal(await w.copy("a", "/new"), false, "the copy reported success after bad_version")
   assert.deepEqual(w.toasts, [])
 })
 
@@ -128,10 +128,10 @@ test("a copy whose response is lost has an unknown outcome, and offers Undo if i
   assert.equal(w.toasts[0].action.label, "Undo")
 })
 
-test("a copy transfers the ACL, refuses a masked one, and keeps the target's if the source has none", async (t) => {
+test("a copy transfers the ACL, refuses one with hidden password hashes, and keeps the target's if the source has none", async (t) => {
   const own = [{ scheme: "digest", id: "ann:hash", perms: "cdrwa" }], secret = [{ scheme: "digest", id: "ann:x", perms: "cdrwa" }]
   const w = await setUpComparison(t, { "/a": "", "/a/who": { acl: own }, "/a/secret": { acl: secret }, "/b": "", "/b/who": "", "/b/secret": { acl: [{ scheme: "ip", id: "::1", perms: "r" }] } })
-  assert.equal(await w.copy("b", "/who"), true)
+  assert.equal(await w.copy("b", "/who"), true, "copying the ACL of /who was refused")
   assert.deepEqual(w.stored.get("/b/who").acl, own)
   await undo(w)
   assert.deepEqual(w.stored.get("/b/who").acl, open)
@@ -140,7 +140,7 @@ test("a copy transfers the ACL, refuses a masked one, and keeps the target's if 
   // A file without ACLs leaves the ACL of the target unchanged.
   const line = (path, more) => JSON.stringify({ path, mode: "persistent", data: "", encoding: "utf8", ...more }) + "\n"
   const f = await setUpComparison(t, { "/a": "", "/a/kind": { acl: own } }, new FileSource(new File([line("/f") + line("/f/kind", { mode: "container" })], "f")))
-  assert.equal(await f.copy("a", "/kind"), true)
+  assert.equal(await f.copy("a", "/kind"), true, "copying /kind from the file was refused")
   assert.deepEqual([f.stored.get("/a/kind").mode, f.stored.get("/a/kind").acl], ["container", own])
 })
 

@@ -69,7 +69,7 @@ test("JSON is sent without --json, which needs curl 7.82", () => {
 test("curl does not run if the file with the body is missing", () => {
   globalThis.location = new URL("http://x/ui/")
   const { status, stdout } = spawnSync("sh", ["-c", `curl() { echo sent; }; ${curl("PUT", "/v1/znodes/a", { file: "no such file" })}`])
-  assert.notEqual(status, 0)
+  assert.notEqual(status, 0, "the command exited with status 0 although its file is missing")
   assert.equal(String(stdout), "")
 })
 

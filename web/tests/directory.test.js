@@ -51,14 +51,14 @@ test("a failed read sets the status failed, and is retried with pauses until it 
   assert.equal(d.status, "failed")
   assert.equal(d.problem.code, "unreachable")
   await pass(20_000)
-  assert.ok(tree.requested.length >= 4 && tree.requested.length < 12, `${tree.requested.length} attempts in 20 s`)
+  assert.ok(tree.requested.length >= 4 && tree.requested.length < 12, `${tree.requested.length} attempts in 20 s, want 4 to 11`)
   tree.failing = false
   await pass(6000)
   assert.deepEqual([d.status, d.problem, d.count], ["ready", null, 3])
   assert.equal(notifications.at(-1), "rows /d 3")
 })
 
-test("after a reset, the store reads the visible pages again and then reports that it has reloaded", async (t) => {
+test("after a stream reset, the store reads the visible pages again and then reports that it has reloaded", async (t) => {
   const { tree, live, store, notifications, pass } = setUp(t, 450)
   store.open("/d")
   store.open("/")
@@ -73,9 +73,9 @@ test("after a reset, the store reads the visible pages again and then reports th
   const stop = store.follow("/d/n00300", (c) => changes.push(c.type))
   live.reset(tree.zxid)
   assert.deepEqual(changes, ["reset"])
-  assert.equal(live.resets, 0)
+  assert.equal(live.resets, 0, `the number of completed reloads before the reads is ${live.resets}, want 0`)
   await pass()
-  assert.equal(live.resets, 1)
+  assert.equal(live.resets, 1, `the number of completed reloads after the reads is ${live.resets}, want 1`)
   assert.deepEqual(tree.requested.sort(), ["/?limit=200&offset=0&include=stat", "/d?limit=200&offset=200&include=stat"])
   assert.equal(d.rowAt(300).stat.version, 1)
   assert.deepEqual(notifications, ["rows /d 1", "rows / 1"])
@@ -86,7 +86,7 @@ test("after a reset, the store reads the visible pages again and then reports th
   assert.equal(live.resets, 2, "with no open directory, the reload must finish at once")
 })
 
-test("a response from before a reset does not complete the reload", async (t) => {
+test("after a stream reset, a response to an earlier request does not count as reloading the directory", async (t) => {
   const { tree, live, store, pass } = setUp(t, 5)
   const release = hold(tree)
   store.open("/d")
@@ -95,9 +95,9 @@ test("a response from before a reset does not complete the reload", async (t) =>
   live.reset(tree.zxid)
   release()
   await settle()
-  assert.equal(live.resets, 0)
+  assert.equal(live.resets, 0, `the number of completed reloads after the old response is ${live.resets}, want 0`)
   await pass()
-  assert.equal(live.resets, 1)
+  assert.equal(live.resets, 1, `the number of completed reloads after a new read is ${live.resets}, want 1`)
   assert.equal(store.directory("/d").rowAt(1).stat.version, 1)
 })
 
@@ -190,7 +190,7 @@ test("a directory keeps only the 60 most recently used pages", async (t) => {
     d.rowAt(k * 200)
     await pass(50)
   }
-  assert.equal(tree.requested.length, 70)
+  assert.equal(tree.requested.length, 70, `the number of page requests is ${tree.requested.length}, want 70`)
   assert.equal([...d.loadedRows()].length, 60 * 200)
   assert.equal(d.rowAt(0).name, name(0), "the first page was evicted although it was in constant use")
   assert.equal(d.rowAt(200), undefined)
@@ -206,7 +206,7 @@ test("scrolling quickly through 100 pages requests only a few, including the las
   for (let k = 1; k < 100; k++) d.rowAt(k * 200)
   store.listen(() => d.rowAt(19_800))
   await pass()
-  assert.equal(tree.requested.length, 5)
+  assert.equal(tree.requested.length, 5, `the number of page requests is ${tree.requested.length}, want 5`)
   assert.equal(d.rowAt(19_800).name, name(19_800))
 })
 
@@ -222,7 +222,7 @@ test("follow reports each change of a znode once, with its kind, until it is sto
   assert.deepEqual(notifications, ["data 3", "children 4", "deleted 5", "created 6"])
   stop()
   live.emit(tree.set("/d"))
-  assert.equal(notifications.length, 4)
+  assert.equal(notifications.length, 4, `the number of notifications after stopping is ${notifications.length}, want 4`)
   assert.deepEqual(live.subscriptions.at(-1), { paths: [], since: Infinity })
 })
 
@@ -288,7 +288,7 @@ test("a page that fails to load is retried with pauses, and not at every render"
   store.listen(() => setTimeout(() => names(200, 230), 16)) // The tree renders after each change.
   names(200, 230)
   await pass(10_000)
-  assert.ok(tree.requested.length > 1 && tree.requested.length < 20, `asked ${tree.requested.length} times`)
+  assert.ok(tree.requested.length > 1 && tree.requested.length < 20, `asked ${tree.requested.length} times in 10 s, want 2 to 19`)
   tree.failing = false
   await pass(6000)
   assert.equal(names(200, 230)[0], name(200))
@@ -313,7 +313,7 @@ test("in a busy directory, the index of an unloaded row stays known and is refre
     if (at() < 0) lost.push(i)
   }
   const requested = tree.requested.filter((a) => a.includes("prefix")).length
-  assert.ok(requested > 2 && requested < 20, `asked ${requested} times in 3 s`)
+  assert.ok(requested > 2 && requested < 20, `asked ${requested} times in 3 s, want 3 to 19`)
   assert.deepEqual(lost, [])
   await pass(2000)
   assert.equal(at(), 460)
@@ -335,7 +335,7 @@ test("a failed lookup of a row's index is retried", async (t) => {
   assert.equal(at(), 400)
 })
 
-test("a directory is in natural order only while it fits into one page", async (t) => {
+test("numeric names are sorted by value (2 before 10) only while their directory fits into one page", async (t) => {
   const { tree, live, store, names, pass } = setUp(t, 0)
   for (let i = 0; i < PAGE; i++) tree.create(`/d/${i}`)
   store.open("/d")

@@ -45,6 +45,6 @@ test("fill reorders children without moving the focused one", (t) => {
     const remove = t.mock.method(nodes.b, "remove")
     fill(body, [...order].map((name) => nodes[name]))
     assert.equal(body.textContent, order)
-    assert.equal(remove.mock.callCount(), 0, order)
+    assert.equal(remove.mock.callCount(), 0, `filling in the order ${order} removed the focused child`)
   }
 })

@@ -128,7 +128,7 @@ test("a save that is refused after the editor was stopped still shows its error"
       await settle()
       await new Promise((done) => setTimeout(done))
       await settle()
-      assert.ok(p.text().includes(wantMessage), p.text())
+      assert.ok(p.text().includes(wantMessage), `the page shows "${p.text()}", want "${wantMessage}"`)
       assert.ok(!p.has("Merge"), "Merge is offered although the editor is closed")
     })
   }
@@ -165,7 +165,7 @@ test("the editor loads the file that was chosen last, and reports a file that ca
   assert.deepEqual(p.shownMessages, ["third cannot be read: it went"])
 })
 
-test("a change that arrives while the editor decompresses the previous version replaces it", async (t) => {
+test("the editor shows a new version that arrives while it is decompressing the previous version", async (t) => {
   const p = page(t)
   const e = new Editor(p.app, "/a", () => {}, () => {})
   const gzipped = await compress(new TextEncoder().encode("long ".repeat(1e5)))
@@ -185,7 +185,7 @@ test("two clicks on Create it again send only one write", async (t) => {
   p.click("Create it again")
   p.click("Create it again")
   await settle()
-  assert.equal(writes, 1)
+  assert.equal(writes, 1, `the number of writes after two clicks is ${writes}, want 1`)
   open(znodeResponse("mine", 0, 5))
   await settle()
   assert.deepEqual([p.closed, p.shownMessages], [["closed"], ["Saved: version 0."]])

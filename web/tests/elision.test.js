@@ -26,6 +26,7 @@ test("a shortened name keeps the words that distinguish it from its siblings", (
 test("siblings that differ in several long words stay distinct and short", () => {
   const names = Array.from({ length: 16 }, (_, n) => [0, 1, 2, 3].map((bit) => "x".repeat(30) + ((n >> bit) & 1) + "y".repeat(30)).join("-"))
   const shown = narrowest(names)
-  assert.equal(new Set(shown).size, names.length)
-  for (const text of shown) assert.ok(text.length <= 28, text)
+  assert.equal(new Set(shown).size, names.length,
+    `the number of distinct shortened names is ${new Set(shown).size}, want ${names.length}`)
+  for (const text of shown) assert.ok(text.length <= 28, `${text} has ${text.length} characters, want at most 28`)
 })

@@ -25,7 +25,7 @@ test("the log records only the events at and below the followed path, in order",
   log.follow("")
   assert.equal(live.subscriptions.events, null)
   live.emit({ kind: "events", zxid: 4, events: [event("/app/late")] })
-  assert.equal(log.lines.length, 3)
+  assert.equal(log.lines.length, 3, `the number of lines after following has stopped is ${log.lines.length}, want 3`)
 })
 
 test("filters select events, but never hide the notes about a reset or a new path", () => {
@@ -37,7 +37,7 @@ test("filters select events, but never hide the notes about a reset or a new pat
   live.emit({ kind: "reset", zxid: 9, reason: "history" })
   log.follow("/b")
   const notes = log.select("NodeDeleted", "nothing").map((l) => l.note)
-  assert.equal(notes.length, 2)
+  assert.equal(notes.length, 2, `the number of notes is ${notes.length}, want 2`)
   assert.match(notes[0] || "", /Events may be missing/)
   assert.match(notes[1] || "", /\/b/)
   assert.deepEqual(log.select("NodeCreated", "").filter((l) => !l.note).map((l) => l.path), ["/a/one"])
@@ -50,10 +50,12 @@ test("a full log drops its oldest lines and counts them", () => {
   log.follow("/")
   for (let i = 0; i < 2 * LOG_MAX; i++) live.emit({ kind: "events", zxid: i, events: [event("/" + i)] })
   assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2, "a full log must keep more than half of LOG_MAX lines, and at most LOG_MAX")
-  assert.equal(log.dropped + log.lines.length, 2 * LOG_MAX)
+  assert.equal(log.dropped + log.lines.length, 2 * LOG_MAX,
+    `the sum of dropped and kept lines is ${log.dropped + log.lines.length}, want ${2 * LOG_MAX}`)
   assert.equal(log.lines.at(-1)?.n, 2 * LOG_MAX)
   log.clear()
-  assert.equal(log.dropped + log.lines.length, 0)
+  assert.equal(log.dropped + log.lines.length, 0,
+    `the sum of dropped and kept lines after clear is ${log.dropped + log.lines.length}, want 0`)
 })
 
 test("an export has one JSON object on each line", () => {
@@ -129,7 +131,7 @@ test("a failed read of the history is reported, and retried if the server was un
       api.get = async () => ({ changes: paths.map((path) => ({ zxid: 7, time: 1, path, op: "delete" })) })
       clock.pass(60000)
       await settle()
-      assert.equal(showsError(), !retries, code)
+      assert.equal(showsError(), !retries, `a minute after ${code}, the error is shown: ${retries}, want ${!retries}`)
       assert.deepEqual(log.past.flatMap((line) => line.path || []), retries ? paths : [])
     }
   }

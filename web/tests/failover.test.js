@@ -79,7 +79,7 @@ test("the stream and hidden tabs fail over each time their member stops", async 
   fail("b", "stopped")
   await time.advance(2000)
   assert.deepEqual(summary(), ["a", "a live", "a live"])
-  assert.ok(probes.length > 0 && probes.every((headers) => !headers.Authorization), "a probe sent the login")
+  assert.ok(probes.length > 0 && probes.every((headers) => !headers.Authorization), "no readiness probe was sent, or one included the login")
 })
 
 test("a missing heartbeat moves a hidden tab away from a frozen member", async (t) => {
@@ -90,7 +90,7 @@ test("a missing heartbeat moves a hidden tab away from a frozen member", async (
 })
 
 for (const fault of ["frozen", 503]) {
-  test(`the stream joins a tab at a healthy member if its own is ${fault}`, async (t) => {
+  test(`the shared stream moves to another tab's healthy member if its own member fails (${fault})`, async (t) => {
     const { time, faults, summary } = await openTabs(t, ["b", "a"], { hidden: true })
     assert.equal(summary()[0], "b")
     faults.b = fault

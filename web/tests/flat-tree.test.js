@@ -96,7 +96,7 @@ test("finding one row among a million children reads only that row", () => {
   flat.measure()
   assert.equal(flat.length, 1000002)
   assert.equal(flat.at(999999).path, "/big/m999997")
-  assert.equal(requested, 1)
+  assert.equal(requested, 1, `the number of rows read is ${requested}, want 1`)
 })
 
 test("at most OPEN_MAX directories are expanded, and collapsing one allows another", () => {
@@ -107,7 +107,7 @@ test("at most OPEN_MAX directories are expanded, and collapsing one allows anoth
   flat.collapse("/1")
   assert.ok(flat.open("/more"), "collapsing a directory did not allow expanding another")
   flat.close()
-  assert.equal(store.dirs.size, 0)
+  assert.equal(store.dirs.size, 0, `the number of open directories after close is ${store.dirs.size}, want 0`)
 })
 
 test("the selection excludes the root, has at most SELECT_MAX paths, and does not call a removed listener", () => {

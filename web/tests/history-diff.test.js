@@ -9,7 +9,7 @@ test("versionReader serves versions from one page of history, and sends another 
   const read = versionReader(app, "/a", () => ({ recursive: true }))
   const versions = await Promise.all([read("/a/x", 9), read("/a/x", 8), read("/a/y", 9), read("/a/y", 8)])
   assert.deepEqual(versions.map((version) => version.data ?? version.size), ["new", "old", 20000, "oldest"])
-  assert.equal(fetch.mock.callCount(), 2)
+  assert.equal(fetch.mock.callCount(), 2, `the number of requests is ${fetch.mock.callCount()}, want 2`)
 })
 
 test("versionReader reads only the size of a large value if the member rejects the max_data parameter", async (t) => {

@@ -84,7 +84,7 @@ test("folding and unfolding a JSON value shows its latest text, without renderin
   assert.match(body.textContent, /"small": \[2\]"large"/)
   click('"small":')
   assert.match(body.textContent, /"small": 0: 2"large"/)
-  assert.ok(created.mock.callCount() < large.length, `${created.mock.callCount()} elements were created`)
+  assert.ok(created.mock.callCount() < large.length, `${created.mock.callCount()} elements were created, want fewer than ${large.length}`)
 })
 
 test("the button that shows more array elements stays in the document after a click, and loads the rest", (t) => {

@@ -12,7 +12,7 @@ for (const [section, view, from, to, body] of [
   ["watches", watchesView, "path=/one", "path=/two", { watches: [{ owner: "s1", path: "/one", mode: "data" }], next: "" }],
   ["sessions", sessionsView, "", "after=s1", { sessions: [{ owner: "s1", opened: 1, timeout_ms: 1000, expires_in_ms: 500 }], next: "s1" }],
 ]) {
-  test(`${section} of one page are not shown as those of another that cannot be read`, async (t) => {
+  test(`the ${section} view hides the previous list while the next one loads or fails, and retries the read`, async (t) => {
     const clock = new Clock(t)
     let busy = false
     const p = page(t, (_, url) => {

@@ -19,7 +19,7 @@ test("union stays within the server's limits on the number and the length of pat
   assert.equal(union([{ paths: many }]).paths.length, 512)
   const long = Array.from({ length: 100 }, (_, i) => `/${"ü".repeat(300)}${i}`)
   const { paths } = union([{ paths: long }])
-  assert.ok(paths.length > 5 && paths.length < 20, String(paths.length))
+  assert.ok(paths.length > 5 && paths.length < 20, `union kept ${paths.length} long paths, want 6 to 19`)
 })
 
 test("union leaves /holt and its descendants out of the shared stream", () => {
@@ -110,9 +110,9 @@ async function joinOpenStream(t, zxid) {
   return { server, b }
 }
 
-test("a tab that joins after a wipe does not adopt the position of the old cluster", async (t) => {
+test("a tab that joins the shared stream after a wipe keeps its own zxid, and not the old cluster's higher one", async (t) => {
   const { b } = await joinOpenStream(t, 3)
-  assert.equal(b.live.state.zxid, 3)
+  assert.equal(b.live.state.zxid, 3, `the zxid of the new tab is ${b.live.state.zxid}, want 3`)
 })
 
 test("a tab that joins an open stream continues from the stream's position", async (t) => {
@@ -123,7 +123,7 @@ test("a tab that joins an open stream continues from the stream's position", asy
   assert.match(server.urls.at(-1), /path=\/b&since=40$/)
 })
 
-test("a recursive subscription receives all events below its path, and a plain one only a child's creation", async (t) => {
+test("a recursive subscription receives a change deep below its path, and a plain one a child's creation but not its change", async (t) => {
   const { server, live, delivered } = setUp(t, 1)
   live.subscribe("store", { paths: ["/d", "/log/x"], since: 0 })
   live.subscribe("log", { paths: ["/log"], recursive: true, since: 0 })
@@ -195,11 +195,11 @@ test("a tab resets to the server's lower zxid when a wiped cluster rejects its s
   server.last.end()
   await server.advance(3000)
   assert.deepEqual(delivered, ["reset 5 restored"])
-  assert.equal(api.zxid, 5)
+  assert.equal(api.zxid, 5, `the zxid after the reset is ${api.zxid}, want 5`)
   assert.match(server.urls.at(-1), /since=5$/)
 })
 
-test("a tab gets a reset when a stream or a poll reports another cluster lineage", async (t) => {
+test("a tab gets a reset when a stream or a poll reports another lineage (the identity of the cluster's data)", async (t) => {
   const { server, api, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   for (const lineage of ["a", "a", "b"]) {
@@ -259,7 +259,7 @@ test("an unreachable server makes the state resuming, and the next response reop
   assert.equal(live.state.name, "resuming")
   api.onResult(null)
   await settle()
-  assert.equal(server.urls.length, n + 1)
+  assert.equal(server.urls.length, n + 1, `the number of stream requests is ${server.urls.length}, want ${n + 1}`)
   assert.equal(live.state.name, "live")
 })
 
@@ -284,8 +284,8 @@ test("tabs share one stream, which drops the paths of a closed tab and ends with
   const last = server.last
   b.live.close()
   await settle()
-  assert.equal(last.ended, true)
-  assert.equal(hub.tabs.size, 0)
+  assert.equal(last.ended, true, "the stream is still open after the last tab closed")
+  assert.equal(hub.tabs.size, 0, `the number of registered tabs is ${hub.tabs.size}, want 0`)
 })
 
 test("a tab that subscribes from an earlier zxid rewinds the shared stream, even while that is opening", async (t) => {
@@ -314,7 +314,7 @@ test("a tab that subscribes from an earlier zxid rewinds the shared stream, even
   assert.equal(server.urls.length, n, "the stream was reopened although the tab had missed nothing")
 })
 
-test("the hub drops a silent tab, and replays the missed events at its next ping", async (t) => {
+test("the hub that shares the stream among tabs drops a silent tab, and replays the missed events when that tab pings", async (t) => {
   const { server, tabs: [a, b], hub } = setUp(t, 2)
   a.live.subscribe("x", { paths: ["/a"] })
   b.live.subscribe("x", { paths: ["/b"] })
@@ -323,7 +323,7 @@ test("the hub drops a silent tab, and replays the missed events at its next ping
   await settle()
   clearInterval(b.live.ticking) // The tab is suspended.
   await server.advance(230_000)
-  assert.equal(hub.tabs.size, 1)
+  assert.equal(hub.tabs.size, 1, `the number of registered tabs is ${hub.tabs.size}, want 1`)
   await server.advance(1000)
   server.last.open(0)
   server.last.message(7, changed("/a"), changed("/b"))
@@ -357,12 +357,12 @@ test("the state is partial while there are more paths than a stream accepts", as
   await server.advance(200)
   server.last.open(0)
   await settle()
-  assert.equal(live.state.partial, true)
+  assert.equal(live.state.partial, true, "the state is not partial with 600 paths")
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(700)
   server.last.open(0)
   await settle()
-  assert.equal(live.state.partial, false)
+  assert.equal(live.state.partial, false, "the state is still partial with one path")
 })
 
 test("a tab that was suspended reopens the stream", async (t) => {
@@ -371,16 +371,16 @@ test("a tab that was suspended reopens the stream", async (t) => {
   await server.advance(200)
   server.last.open(3)
   await server.advance(16_000)
-  assert.equal(server.urls.length, 1)
+  assert.equal(server.urls.length, 1, `the number of stream requests before the suspension is ${server.urls.length}, want 1`)
   server.respond = () => new Promise(() => {})
   live.ticked -= 20_000
   await server.advance(1000)
   assert.equal(live.state.name, "resuming")
-  assert.equal(server.urls.length, 2)
+  assert.equal(server.urls.length, 2, `the number of stream requests after the suspension is ${server.urls.length}, want 2`)
   assert.match(server.urls[1], /since=3$/)
 })
 
-test("a tab starts its own hub if the shared one stops responding", async (t) => {
+test("a tab opens its own stream if the hub that shares one among tabs stops responding", async (t) => {
   const { server, live, port1 } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
@@ -415,7 +415,7 @@ test("an exception in one listener does not keep events from the others", async 
   assert.deepEqual([delivered, late, errors], [["1 /a"], [1], ["oops"]])
 })
 
-test("a subscription that was sent to a dead hub receives its missed events from the next hub", async (t) => {
+test("a subscription made after the shared stream's hub has died gets its missed events once the tab opens its own stream", async (t) => {
   const { server, live, delivered, port1 } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
@@ -448,7 +448,7 @@ test("a late poll response does not override the leader that the stream has repo
   assert.deepEqual([live.state.leader, live.state.name], ["n2", "live"])
 })
 
-test("a reset that was held back by a pause sets the state to reset on resuming", async (t) => {
+test("a stream reset that arrives during a pause is delivered on resuming, and requires another reload", async (t) => {
   const { server, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
@@ -489,7 +489,7 @@ test("after a failover, the stream resumes at the same zxid, and URLs of the old
   await server.advance(8000)
   assert.deepEqual(moved, ["b"])
   assert.equal(api.server, "http://b")
-  assert.ok(requested.some((url) => url.startsWith("http://b/v1/watch?skip_unreadable=true&path=/a&since=40")), String(requested.slice(-5)))
+  assert.ok(requested.some((url) => url.startsWith("http://b/v1/watch?skip_unreadable=true&path=/a&since=40")), `the last requests are ${requested.slice(-5)}, want a stream at b from zxid 40`)
   await api.request("PUT", old)
   assert.equal(requested.at(-1), "http://b/v1/znodes/a")
 })
@@ -509,7 +509,7 @@ test("a policy change that hides more paths resets the views, and policies are n
     return delivered.splice(0)
   }
   await server.advance(12000)
-  assert.equal(lookups, 1)
+  assert.equal(lookups, 1, `the number of policy reads at an unchanged zxid is ${lookups}, want 1`)
   assert.deepEqual(await change(["/pay", "/shop"], 0), [])
   assert.deepEqual(await change(["/shop"], 1), ["reset 3 policy"])
   assert.deepEqual(await change(["/shop"], 1), [])

@@ -23,7 +23,7 @@ test("lockRoles sends at most MAX_LOCKS requests", async (t) => {
   let requests = 0
   const { app } = page(t, () => (requests++, errorResponse(5, 404, "no_node")))
   await lockRoles(app.api, Array.from({ length: 3 * MAX_LOCKS }, (_, i) => entry(`/lock${i}`, 1)))
-  assert.equal(requests, MAX_LOCKS)
+  assert.equal(requests, MAX_LOCKS, `the number of requests is ${requests}, want ${MAX_LOCKS}`)
 })
 
 test("the entries of Curator and kazoo are recognised, and their readers hold a lock together", async (t) => {

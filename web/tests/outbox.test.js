@@ -13,7 +13,7 @@ function busyTab() {
   return { box, lists }
 }
 
-test("the messages for a busy tab are delivered as one batch, in order", () => {
+test("messages wait until a tab acknowledges its previous batch, and are then delivered as one batch, in order", () => {
   const { box, lists } = busyTab()
   const all = [change(2), { link: "open" }, change(3, MAX_QUEUED - 2)]
   for (const m of all) box.post(m)

@@ -47,7 +47,7 @@ test("the page's session is opened once, renewed at the server's interval, and c
   assert.deepEqual(p.sent, [renewed])
   p.clock.pass(1)
   await settled()
-  assert.equal(p.sent.length, 2)
+  assert.equal(p.sent.length, 2, `the number of renewals after two intervals is ${p.sent.length}, want 2`)
   p.leave()
   assert.equal(p.sent[2], "DELETE /v1/sessions/secret when the page is gone")
   assert.deepEqual([own.id, own.owner, p.header()], ["", "", []])
@@ -73,7 +73,7 @@ test("the header shows a failed renewal, and a toast reports an expired session"
   assert.match(p.shownMessages[0], /s7 has ended.*It expired\./)
   assert.equal(own.id, "")
   p.leave()
-  assert.equal(p.sent.some((s) => s.startsWith("DELETE")), false)
+  assert.equal(p.sent.some((s) => s.startsWith("DELETE")), false, "leaving the page sent a DELETE for the expired session")
 })
 
 test("open replaces an expired session with a new one", async (t) => {

@@ -27,7 +27,7 @@ test("a suggestion leads to its own path while newer suggestions are loading", a
   assert.deepEqual(p.navigations, ["#/tree/apple"])
 })
 
-test("Go looks up a missing path again, and succeeds once the znode exists", async (t) => {
+test("the search dialog's Go button looks up a missing path again, and succeeds once the znode exists", async (t) => {
   const clock = new Clock(t)
   let exists = false
   const p = page(t, () => (exists ? children("new") : children()))
@@ -45,7 +45,7 @@ test("Go looks up a missing path again, and succeeds once the znode exists", asy
   assert.deepEqual(p.navigations, ["#/tree/new"])
 })
 
-test("while suggestions are loading, Go uses the typed path and not an earlier selection", async (t) => {
+test("while suggestions are loading, the Go button uses the typed path and not an earlier selection", async (t) => {
   const clock = new Clock(t)
   const { held } = gate()
   const p = page(t, (_, url) => (url.searchParams.get("prefix") === "ax" ? held : children("app", "apple")))

@@ -26,7 +26,7 @@ test("visible escapes every control, bidirectional and ignorable character", () 
   assert.equal(visible("a\u202eb\0\u200b\u{e0041}"), "a\u2039U+202E\u203ab\u2039U+0000\u203a\u2039U+200B\u203a\u2039U+E0041\u203a")
   for (let c = 0; c < 0x110000; c++) {
     const s = String.fromCodePoint(c)
-    if (/\p{Cc}|\p{Bidi_Control}|\p{Default_Ignorable_Code_Point}/u.test(s) && visible(s) === s) assert.fail(c.toString(16))
+    if (/\p{Cc}|\p{Bidi_Control}|\p{Default_Ignorable_Code_Point}/u.test(s) && visible(s) === s) assert.fail(`visible does not escape U+${c.toString(16)}`)
   }
 })
 

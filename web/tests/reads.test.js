@@ -24,5 +24,6 @@ test("a failure stops further reads, and is reported after the running ones", as
     await settle()
     finished++
   }), /broken/)
-  assert.equal(finished, MAX_READS - 1)
+  assert.equal(finished, MAX_READS - 1,
+    `the number of reads that finished before the failure was reported is ${finished}, want ${MAX_READS - 1}`)
 })

@@ -48,7 +48,7 @@ test("matches are listed as they arrive, and at the limit the search continues i
   assert.match(p.text(), /Searching…/)
   more()
   await settle()
-  assert.ok(p.has("/app/web host db.example"), "the match is not listed while the search is running")
+  assert.ok(p.has("/app/web host db.example"), "the match in the data of /app/web is not listed")
   assert.match(p.text(), /3 znodes found\. There may be more/)
   assert.deepEqual(requested, ["/v1/find/app?text=db&in=name,data&limit=100", "/v1/find/app?text=db&in=name&limit=100&after=/app/web"])
   p.click("/app/web host db.example")

@@ -86,7 +86,7 @@ test("the delay before reconnecting grows with each failure, up to about five se
     }
     waits.push(ms)
   }
-  assert.ok(waits[0] <= 350 && waits[3] >= 1400 && waits[8] >= 3700 && waits[8] <= 6300, String(waits))
+  assert.ok(waits[0] <= 350 && waits[3] >= 1400 && waits[8] >= 3700 && waits[8] <= 6300, `the delays are ${waits} ms, want the first <= 350, the fourth >= 1400 and the ninth from 3700 to 6300`)
   assert.ok(linkStates.every((l) => l === "retry"), "a failing stream reported a state other than retry")
 })
 
@@ -103,7 +103,8 @@ test("a successful connection resets the delay, and the failure of a replaced co
   server.last.fail()
   const n = server.urls.length
   await server.advance(400)
-  assert.equal(server.urls.length, n + 1)
+  assert.equal(server.urls.length, n + 1,
+    `the number of requests 400 ms after the failure is ${server.urls.length}, want ${n + 1}`)
   server.last.open(0)
   await settle()
   const first = server.last
@@ -111,10 +112,11 @@ test("a successful connection resets the delay, and the failure of a replaced co
   await settle()
   first.fail()
   await server.advance(10_000)
-  assert.equal(server.urls.length, n + 2)
+  assert.equal(server.urls.length, n + 2,
+    `the number of requests after the replaced connection failed is ${server.urls.length}, want ${n + 2}`)
   server.last.open(0)
   await settle()
-  assert.equal(server.last.ended, false)
+  assert.equal(server.last.ended, false, "the new connection was closed")
 })
 
 test("after the server ends a stream, the client waits for the delay in its retry field", async (t) => {
@@ -126,9 +128,9 @@ test("after the server ends a stream, the client waits for the delay in its retr
   server.last.end()
   await settle()
   await server.advance(2000)
-  assert.equal(server.urls.length, 1)
+  assert.equal(server.urls.length, 1, `the number of requests after 2 s is ${server.urls.length}, want 1`)
   await server.advance(2000)
-  assert.equal(server.urls.length, 2)
+  assert.equal(server.urls.length, 2, `the number of requests after 4 s is ${server.urls.length}, want 2`)
 })
 
 test("a stream reconnects after 40 s without a heartbeat", async (t) => {
@@ -141,10 +143,10 @@ test("a stream reconnects after 40 s without a heartbeat", async (t) => {
     server.last.send(": still here\n\n")
     await settle()
   }
-  assert.equal(server.urls.length, 1)
+  assert.equal(server.urls.length, 1, `the number of requests while heartbeats arrive is ${server.urls.length}, want 1`)
   await server.advance(41_000)
   await server.advance(500)
-  assert.equal(server.urls.length, 2)
+  assert.equal(server.urls.length, 2, `the number of requests after the silence is ${server.urls.length}, want 2`)
   assert.deepEqual(linkStates, ["open", "retry"])
 })
 
@@ -161,12 +163,12 @@ test("new paths open a connection at the requested zxid, and the old connection 
   assert.match(server.urls.at(-1), /path=\/b&since=11$/)
   first.message(13)
   await settle()
-  assert.equal(first.ended, false)
+  assert.equal(first.ended, false, "the old connection was closed before the new one opened")
   server.last.open(11)
   server.last.message(12)
   server.last.message(13)
   await settle()
-  assert.equal(first.ended, true)
+  assert.equal(first.ended, true, "the old connection is still open after the new one opened")
   first.message(14) // The old connection is closed, so only the new one delivers this.
   server.last.message(14)
   await settle()
@@ -174,7 +176,7 @@ test("new paths open a connection at the requested zxid, and the old connection 
   assert.equal(s.zxid, 14)
 })
 
-test("a subscription that is replaced before it opens passes on its earlier zxid", async (t) => {
+test("if the paths change again before a connection opens, the stream starts from the lower of the two requested zxids", async (t) => {
   const { server, s } = setUp(t)
   s.follow(["/a"], false, 10)
   await settle()

@@ -78,10 +78,10 @@ test("previewImport classifies each znode as new, same, changed, conflicting or 
 test("createOps keeps the mode, TTL, data and encoding", () => {
   assert.deepEqual(createOps([line("/a", "eA==", { encoding: "base64", mode: "persistent_with_ttl", ttl_ms: 9, created: 3 })], pathMapper("/a", "/b")),
     [{ op: "create", path: "/b", mode: "persistent_with_ttl", ttl_ms: 9, data: "eA==", encoding: "base64" }])
-  assert.equal("ttl_ms" in createOps([line("/a")], samePath)[0], false)
+  assert.equal("ttl_ms" in createOps([line("/a")], samePath)[0], false, "the create op of a persistent znode has a TTL")
 })
 
-test("a move creates the targets and then deletes the sources, children first, while a copy only checks them", () => {
+test("a move creates the targets and then deletes the sources, children first, while a copy checks the sources instead", () => {
   const stat = (version, czxid) => ({ stat: { version, czxid } })
   const lines = [line("/a", "1", stat(2, 10)), line("/a/b", "2", stat(0, 11)), line("/a/b/c", "", stat(5, 12))]
   const { ops } = copyTransaction(lines, "/a", "/x/y", true, true)
@@ -90,7 +90,7 @@ test("a move creates the targets and then deletes the sources, children first, w
   assert.deepEqual(ops[5], { op: "delete", path: "/a", version: 2, czxid: 10 })
   const copy = copyTransaction(lines, "/a", "/x", false, false).ops
   assert.deepEqual(copy.slice(3).map((o) => o.op), ["check", "check", "check"])
-  assert.equal("parents" in copy[0], false)
+  assert.equal("parents" in copy[0], false, "the copy creates parents although that was not requested")
 })
 
 test("splitEphemerals keeps persistent znodes and only the given session's ephemerals", () => {
@@ -117,7 +117,7 @@ test("readTree refuses a subtree above its limits without downloading it", async
   for (const limits of [{ znodes: 2 }, { bytes: 9 }]) {
     await assert.rejects(readTree(app, "/a", limits), (err) => err.code === "not_here" && err.detail.includes("3 znodes"))
   }
-  assert.equal(sent.length, 0)
+  assert.equal(sent.length, 0, `the number of downloads is ${sent.length}, want 0`)
   const { lines, zxid } = await readTree(app, "/a", { znodes: 3, bytes: 10 })
   assert.deepEqual([lines.length, zxid], [3, 9])
 })
@@ -125,7 +125,7 @@ test("readTree refuses a subtree above its limits without downloading it", async
 test("restoreCounters writes only the znodes that have a sequence counter", async () => {
   const sent = []
   await restoreCounters(appOf({}, sent), [line("/a")], "/b")
-  assert.equal(sent.length, 0)
+  assert.equal(sent.length, 0, `the number of writes without a counter is ${sent.length}, want 0`)
   const lines = [line("/a", "", { created: 1 }), line("/a/q", "", { created: 8 }), line("/a/r")]
   await restoreCounters(appOf({}, sent), lines, "/b")
   assert.equal(`${sent[0].method} ${sent[0].url}`, "PUT /v1/tree/b")

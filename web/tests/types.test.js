@@ -6,7 +6,7 @@ import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 const znode = (data, type) => ({ path: "/a", data, encoding: "utf8", type, stat: { data_length: data.length, mzxid: 3 } })
 
-test("an edit keeps the type of a value if the new text is valid for that type", () => {
+test("planEdit returns a value's type before and after an edit, and the type that must be recorded, if any", () => {
   for (const [data, from, text, to, record] of [
     ["true", "boolean", "false", "boolean"],
     ["true", "boolean", "off", "string"],

@@ -8,6 +8,6 @@ test("an added or deleted empty string is shown, unless it is a directory", (t) 
   const empty = { data: "", type: "string" }
   assert.match(valueSummary(undefined, empty).textContent, /empty string/)
   assert.match(valueSummary(empty, undefined).textContent, /empty string/)
-  assert.equal(valueSummary(undefined, empty, true), false)
-  assert.equal(valueSummary(undefined, { ...empty, stat: { num_children: 1 } }), false)
+  assert.equal(valueSummary(undefined, empty, true), false, "a value that is marked as a directory has a summary")
+  assert.equal(valueSummary(undefined, { ...empty, stat: { num_children: 1 } }), false, "an empty value with a child has a summary")
 })

@@ -40,7 +40,7 @@ test("the checkers do not take quadratic time on 8 MiB of pathological input", (
   for (const [a, b] of [[" ", "x"], ['"', "x"], ["[", " "], ["", "\\\""], ["<a>", "<"], ["<a ", "x='1' "], ["<!--", "-"], ["<!DOCTYPE a [", " "], ["a: '", "''"], ["a: \"", "\\\\"], ["", "- "], ["'", "x"], ["a", " "], ["a:", " "]]) {
     // Linear time gives a ratio of 8, and quadratic time 64. A time that is too short to measure counts as 50 ms.
     const part = Math.max(50, cpuTime(a + b.repeat(n / 8 / b.length))), whole = cpuTime(a + b.repeat(n / b.length))
-    assert.ok(whole < 32 * part, `${a}${b}: ${whole} ms, and ${part} ms for an eighth`)
+    assert.ok(whole < 32 * part, `${a}${b}: ${whole} ms, and ${part} ms for an eighth, want a ratio below 32`)
   }
 })
 
@@ -49,7 +49,7 @@ test("gzip data is decompressed up to a limit, and truncated gzip data is edited
   assert.equal((await decompress(gzipped)).bytes.length, 1 << 20)
   const some = await decompress(gzipped, 1000)
   assert.deepEqual([some.bytes.length, some.complete], [1000, false])
-  assert.equal((await decompress(gzipped.slice(0, 100))).complete, false)
+  assert.equal((await decompress(gzipped.slice(0, 100))).complete, false, "truncated gzip data is reported as complete")
   const broken = await toDraft(gzipped.slice(0, 100))
   assert.deepEqual([broken.bytes, broken.gzipped, broken.text], [gzipped.slice(0, 100), false, undefined])
   const again = await toDraft(await compress(bytes("hello")))

@@ -17,7 +17,7 @@ test("XML errors report their line and column", () => {
     ["<a>1 < 2</a>", 1, 6, /Invalid/], ["<a><!-- -- --></a>", 1, 4, /--/], ["<a><!-- </a>", 1, 4, /unclosed/], ["x<a/>", 1, 1, /inside/], ["<a/>x", 1, 5, /inside/],
     ["", 1, 1, /root element is missing/], ["<a b='1'c='2'/>", 1, 1, /attributes/], ["\n\n<?xml version='1.0'?><a/>", 3, 1, /come first/], ["<a><![CDATA[x</a>", 1, 4, /unclosed/]])) {
     const [p] = problems(text)
-    assert.ok(p, text)
+    assert.ok(p, `no error was reported for ${text}`)
     assert.deepEqual([p.line, p.column], [line, column], text + JSON.stringify(p))
     assert.match(p.message, wantMessage)
   }
