@@ -1074,14 +1074,14 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "cmd.checkRenewable(ctx, c); err != nil",
 		new:     "cmd.checkRenewable(ctx, c); err != nil && false",
-		test:    "TestAWorkerThatCannotRenewKeepsNoClaim",
+		test:    "TestQueueWorkWithoutWritePermissionExitsAndLeavesNoItemRunning",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "a worker keeps a claim that it cannot renew",
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "cmd.delay(context.WithoutCancel(ctx), item, err)",
 		new:     "",
-		test:    "TestAWorkerThatCannotRenewKeepsNoClaim",
+		test:    "TestQueueWorkWithoutWritePermissionExitsAndLeavesNoItemRunning",
 		testPkg: "cmd/holt",
 	}, {
 		name: "the Go client selects an item that it cannot finish",
@@ -1320,7 +1320,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "self = running",
 		new:     "",
-		test:    "TestQueueWorkOutlastsAnUpgradeOfItsExecutable",
+		test:    "TestQueueWorkKeepsRunningJobsAfterItsExecutableIsRemovedOrReplaced",
 		testPkg: "cmd/holt",
 	}, {
 		name: "an error loses the text that wraps it",
@@ -2471,7 +2471,7 @@ var faults = map[string][]mutation{
 		file:    "web/static/connection/readable.js",
 		old:     "return [...roots, ...nested.filter((_, i) => !isReached[i])].sort()",
 		new:     "return [path]",
-		test:    "TestATeamMemberSearchesAndCreatesFromTheRoot",
+		test:    "TestATeamMemberIsOfferedTheirOwnSubtreesAtTheRoot",
 		testPkg: "tests/ui",
 	}},
 	"The test runner": {{
