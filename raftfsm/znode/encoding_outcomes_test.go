@@ -74,7 +74,7 @@ func TestStateFormatThreeIsFixed(t *testing.T) {
 		}
 	}
 	if l := s.Tree.Get(path("/l")); l.TTL() != 5 || l.Created() != 300 {
-		t.Errorf("/l lives for %d ms and had %d children, want 5 ms and 300", l.TTL(), l.Created())
+		t.Errorf("the decoded /l has a TTL of %d ms and the sequence counter %d, want 5 ms and 300", l.TTL(), l.Created())
 	}
 
 	r.Machine = FromState(s)
@@ -87,6 +87,6 @@ func TestStateFormatThreeIsFixed(t *testing.T) {
 		t.Errorf("repeating a transaction whose outcome expired returned %+v, want it to be applied again", res)
 	}
 	if !bytes.Equal(want, encode(t, s)) {
-		t.Error("a state changed after it was read")
+		t.Error("transactions on a machine modified the decoded state that it started from")
 	}
 }

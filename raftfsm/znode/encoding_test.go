@@ -64,13 +64,13 @@ func inVersionThree(b []byte) []byte {
 	return sealed(body)
 }
 
-// Snapshot format 1 is no longer written, but its golden file still decodes to the expected znodes, with no sessions and
-// an empty event buffer.
+// Snapshot format 1 is no longer written, but its golden file still decodes to the expected znodes, with no sessions
+// and an empty event buffer. The decoded state is written in format 3, and its sequence numbers continue.
 func TestStateFormatOneIsRead(t *testing.T) {
 	old := golden(t, "testdata/state-v1.hex")
 	s := decode(t, old)
 	if s.Zxid != 5 || s.Time != 3000 || s.Tree.Len() != 5 || s.Tree.Bytes() != 8 {
-		t.Errorf("zxid %d, time %d, %d znodes, %d bytes, want 5, 3000, 5 and 8", s.Zxid, s.Time, s.Tree.Len(), s.Tree.Bytes())
+		t.Errorf("decoded zxid %d, time %d, %d znodes and %d bytes, want 5, 3000, 5 and 8", s.Zxid, s.Time, s.Tree.Len(), s.Tree.Bytes())
 	}
 	r := goldenHistory(t)
 	for n := range r.tree.All() {
@@ -109,7 +109,8 @@ func goldenSessions(t testing.TB) *rig {
 	return r
 }
 
-// Format 2 is no longer written, but must stay readable. It has no outcomes.
+// Snapshot format 2 is no longer written, but its golden file still decodes to the expected ephemerals, sessions,
+// watches and events. The decoded state is written in format 3, with no stored outcomes.
 func TestStateFormatTwoIsRead(t *testing.T) {
 	old := golden(t, "testdata/state-v2.hex")
 	r, s := goldenSessions(t), decode(t, old)
@@ -118,7 +119,7 @@ func TestStateFormatTwoIsRead(t *testing.T) {
 	}
 	ann, bob := s.Sessions.ByKey(key("ann")), s.Sessions.ByKey(key("bob"))
 	if s.Zxid != 13 || s.Time != 3000 || s.Tree.Len() != 4 || s.Sessions.Len() != 2 || ann == nil || bob == nil {
-		t.Fatalf("zxid %d, time %d, %d znodes, %d sessions, want 13, 3000, 4 and the sessions of ann and bob", s.Zxid, s.Time, s.Tree.Len(), s.Sessions.Len())
+		t.Fatalf("decoded zxid %d, time %d, %d znodes and %d sessions, want 13, 3000, 4 and the sessions of ann and bob", s.Zxid, s.Time, s.Tree.Len(), s.Sessions.Len())
 	}
 	if got := s.Tree.Get(path("/e")).Stat(); got.EphemeralOwner != "s2" || got.Version != 1 {
 		t.Errorf("the stat of the ephemeral is %+v, want owner s2 and version 1", got)
@@ -171,7 +172,7 @@ func TestEqualStatesAreEqualBytes(t *testing.T) {
 	}
 }
 
-// Large values survive a round trip regardless of their alignment in the reader's buffer.
+// Values of DefaultDataBytes survive encoding and decoding, in a tree that also has a small value and a long path.
 func TestLargeDataRoundTrip(t *testing.T) {
 	r := newRig(t)
 	full := strings.Repeat("0123456789abcdef", DefaultDataBytes/16)
@@ -179,14 +180,15 @@ func TestLargeDataRoundTrip(t *testing.T) {
 	s := decode(t, r.encoded())
 	for _, p := range []string{"/a", "/c"} {
 		if s.Tree.Get(path(p)).Data() != full {
-			t.Errorf("the data of %s changed", p)
+			t.Errorf("the data of %s changed in encoding and decoding", p)
 		}
 	}
 	if s.Tree.Bytes() != 3*DefaultDataBytes+1 {
-		t.Errorf("%d bytes of data, want %d", s.Tree.Bytes(), 3*DefaultDataBytes+1)
+		t.Errorf("the decoded tree has %d bytes of data, want %d", s.Tree.Bytes(), 3*DefaultDataBytes+1)
 	}
 }
 
+// A chain of MaxPathDepth nested znodes survives encoding and decoding.
 func TestDeepTreeRoundTrip(t *testing.T) {
 	r := newRig(t)
 	for n := range MaxPathDepth {
@@ -204,6 +206,8 @@ func wantCorrupt(t *testing.T, b []byte, what string, args ...any) {
 	}
 }
 
+// DecodeState returns ErrCorruptState for a snapshot of format 1, 2 or 3 that is truncated, has trailing bytes, or has
+// a flipped bit in any byte.
 func TestDamagedStateIsRefused(t *testing.T) {
 	tier.Slow(t)
 	checkDamageIsDetected(t, golden(t, "testdata/state-v1.hex"))

@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+// Killing a session deletes its ephemerals in one transaction, emits an event for each, and updates the parent's stat.
+// The persistent znodes that it created and the ephemerals of another session remain.
 func TestEphemeralsAreDeletedWithTheirSession(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"), create("/q"))
@@ -55,7 +57,7 @@ func TestEphemeralOwnershipAfterChangesByOtherCallers(t *testing.T) {
 	for _, set := range []func(){func() { r.do(put("/a", "nobody")) }, func() { r.doInSession("bob", set("/a", "bob")) }, func() { r.doInSession("ann", set("/a", "ann")) }} {
 		set()
 		if s := r.stat("/a"); s.EphemeralOwner != ann.String() {
-			t.Errorf("after a set it belongs to %q, want %s", s.EphemeralOwner, ann)
+			t.Errorf("after a set, /a belongs to %q, want %s", s.EphemeralOwner, ann)
 		}
 	}
 	t.Log("a delete by another session removes the znode from its owner")
@@ -131,7 +133,7 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 		{createEphemeral("/c/d"), NoChildrenForEphemerals},
 	} {
 		if res := r.Apply(r.validated(sessionTxn("ann", tt.op))); res.Code != tt.code {
-			t.Errorf("%s of %s: %s, want %s", tt.op.Kind, tt.op.Path, res.Code, tt.code)
+			t.Errorf("at the limit, %s of %s = %s, want %s", tt.op.Kind, tt.op.Path, res.Code, tt.code)
 		}
 	}
 	if res := r.Apply(sessionTxn("ann", remove("/a"), createEphemeral("/d"), createEphemeral("/e"))); res.Code != QuotaExceeded || res.Failed != 2 {
@@ -189,7 +191,8 @@ func TestSessionAtTheEphemeralLimitClosesInOneTransaction(t *testing.T) {
 	r.wantStat("/", Stat{Pzxid: z + 1, Cversion: 2 * LegacySessionEphemerals})
 }
 
-// A rejected transaction leaves the ephemerals, their index and their counts unchanged.
+// A rejected transaction leaves the ephemerals, their index and their counts unchanged. The same ops keep the counts
+// correct when they are committed.
 func TestRollBackOfEphemerals(t *testing.T) {
 	steps := []Op{
 		createEphemeral("/e"), set("/e", "x"), createEphemeralSequential("/p/"), remove("/mine"), createEphemeral("/mine"), remove("/hers"), create("/hers"),

@@ -63,7 +63,7 @@ func (r *rig) doInSession(name string, ops ...Op) *Result {
 	r.Helper()
 	res := r.Apply(r.validated(sessionTxn(name, ops...)))
 	if res.Code != OK {
-		r.Fatalf("transaction of %s refused: %s at op %d", name, res.Code, res.Failed)
+		r.Fatalf("Apply() in session %s = %s at op %d, want ok", name, res.Code, res.Failed)
 	}
 	return res
 }
@@ -74,10 +74,10 @@ func (r *rig) wantTxnRejected(code Code, failed int, txn *Txn) *Result {
 	before, zxid := r.encoded(), r.Zxid()
 	res := r.Apply(r.validated(txn))
 	if res.Code != code || res.Failed != failed || res.Zxid != zxid {
-		r.Fatalf("ended with %s at op %d, zxid %d; want %s at op %d, zxid %d", res.Code, res.Failed, res.Zxid, code, failed, zxid)
+		r.Fatalf("Apply() = %s at op %d, zxid %d; want %s at op %d, zxid %d", res.Code, res.Failed, res.Zxid, code, failed, zxid)
 	}
 	if len(res.Ops) != len(txn.Ops) {
-		r.Errorf("%d results for %d ops", len(res.Ops), len(txn.Ops))
+		r.Errorf("Apply() returned %d results, want one for each of the %d ops", len(res.Ops), len(txn.Ops))
 	}
 	for i, op := range res.Ops[failed+1:] {
 		if op.Code != RolledBack {
@@ -119,7 +119,7 @@ func (r *rig) wantCounts() {
 		}
 	}
 	if owned != s.NumEphemerals() {
-		r.Errorf("%d ephemerals in the tree, %d in the table", owned, s.NumEphemerals())
+		r.Errorf("the tree has %d ephemerals and the session table %d, want equal counts", owned, s.NumEphemerals())
 	}
 }
 

@@ -54,7 +54,7 @@ func (r *rig) do(ops ...Op) *Result {
 	r.Helper()
 	res := r.try(ops...)
 	if res.Code != OK || res.Failed != -1 || len(res.Ops) != len(ops) {
-		r.Fatalf("transaction refused: %s at op %d, path %s", res.Code, res.Failed, res.Ops[max(res.Failed, 0)].Path)
+		r.Fatalf("Apply() = %s at op %d, path %s, want ok", res.Code, res.Failed, res.Ops[max(res.Failed, 0)].Path)
 	}
 	return res
 }
@@ -65,10 +65,10 @@ func (r *rig) wantRejected(code Code, at string, ops ...Op) *Result {
 	before := r.encoded()
 	res := r.try(ops...)
 	if res.Failed != len(ops)-1 || res.Code != code {
-		r.Fatalf("ended with %s at op %d, want %s at op %d", res.Code, res.Failed, code, len(ops)-1)
+		r.Fatalf("Apply() = %s at op %d, want %s at op %d", res.Code, res.Failed, code, len(ops)-1)
 	}
 	if got := res.Ops[res.Failed].Path.String(); got != at {
-		r.Errorf("%s arose at %s, want %s", code, got, at)
+		r.Errorf("the rejection with %s has the path %s, want %s", code, got, at)
 	}
 	if !bytes.Equal(before, r.encoded()) {
 		r.Errorf("a refused transaction changed the state")

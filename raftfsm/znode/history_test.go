@@ -52,14 +52,15 @@ func TestHistoryAfterEveryZxid(t *testing.T) {
 		i, _ := slices.BinarySearch(all, z+1)
 		for _, h := range []*History{&h, &again} {
 			if got := after(t, h, z); !slices.Equal(got, all[i:]) {
-				t.Fatalf("after %d there are %d records, want %d", z, len(got), len(all)-i)
+				t.Fatalf("After(%d) yields %d records, want the last %d", z, len(got), len(all)-i)
 			}
 		}
 	}
 }
 
-// BytesAfter is 0 at the end of the event buffer. Elsewhere it includes a large record, even one just before the given
-// zxid.
+// History.BytesAfter(z) is the number of bytes that a reader of the events after zxid z must decode. It is 0 at the end
+// of the event buffer. Elsewhere it includes a large record at z itself, because the reader must decode that record to
+// skip it.
 func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 	r := newRig(t)
 	before := r.do(set("/", "x")).Zxid
@@ -74,7 +75,7 @@ func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 	r.do(set("/", "x"))
 	h = r.State().History
 	if got := h.BytesAfter(large); got != h.Bytes() {
-		t.Errorf("BytesAfter() behind the large record = %d, want %d, because it is skipped by decoding it", got, h.Bytes())
+		t.Errorf("BytesAfter() just after the large record = %d, want %d, because it is skipped by decoding it", got, h.Bytes())
 	}
 }
 
@@ -168,6 +169,8 @@ func checkHistory(t testing.TB, h *History) {
 	}
 }
 
+// The event buffer holds MaxHistoryRecords records. One more evicts its oldest chunk of records, which does not affect
+// an earlier copy of the buffer.
 func TestTheEventBufferEvictsAChunkAtTheRecordLimit(t *testing.T) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
@@ -239,7 +242,8 @@ func TestLargeRecordsEvictEarlierOnesFromTheEventBuffer(t *testing.T) {
 	checkHistory(t, &before)
 }
 
-// A transaction with more than maxTold notifications is not recorded, to bound memory. It still consumes one-shot watches.
+// To bound memory, a transaction with more than maxTold watch notifications is not recorded, and empties the event
+// buffer. It still consumes one-shot watches, and persistent watches fire again for the next write.
 func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
@@ -278,6 +282,8 @@ func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	r.wantNotified(r.owner(first), "NodeDataChanged /")
 }
 
+// Once a transaction has more than maxTold notifications, a further event still fires and consumes one-shot watches.
+// Persistent watches stay set, but add no notification.
 func TestOnlyOneShotWatchesFireBeyondTheNotificationLimit(t *testing.T) {
 	r := newRig(t)
 	for i, m := range []WatchMode{ExistsWatch, PersistentWatch, PersistentRecursive, ExistsWatch} {

@@ -73,6 +73,8 @@ func TestImportKeepsStatsAndSessions(t *testing.T) {
 	r.wantNext("/lock/n", "/lock/n0000000007")
 }
 
+// A session's ID is normally the zxid that opened it. A new session skips the IDs that sessions imported from ZooKeeper
+// already use.
 func TestNewSessionsAvoidImportedIDs(t *testing.T) {
 	const next = importedZxid + spareImportZxids + 6 // after the four sessions and the import itself
 	r := newRigWithNewestRules(t)
@@ -96,6 +98,8 @@ func TestASecondImportEndsTheSessionsOfTheFirst(t *testing.T) {
 	}
 }
 
+// Importable rejects a backup that contains sessions from an earlier ZooKeeper import. Restoring that backup keeps its
+// persistent znodes, and drops the imported sessions and their ephemerals.
 func TestABackupWithImportedSessionsCanBeRestoredButNotImported(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	r.Import(sourceState(t))

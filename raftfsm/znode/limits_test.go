@@ -36,8 +36,9 @@ func createWithACL(p string, l acl.List) Op {
 	return op
 }
 
-// ExceedsLegacyLimits is false at each size limit of cluster version 8 and true just beyond it, and the current default
-// limits accept the former. Members of that version stop at an entry that exceeds a limit.
+// ExceedsLegacyLimits is false for a transaction that is exactly at a size limit of cluster version 8, and true for one
+// just beyond it. The current default limits accept the transactions at those limits. The distinction matters because a
+// member of version 8 stops at a log entry that exceeds one of its limits.
 func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 	mib := createWith("/a", strings.Repeat("x", 1<<20))
 	subjects := func(n int) (entries []acl.Entry) {
@@ -73,8 +74,9 @@ func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 	}
 }
 
-// A backup (State.Plain) is labeled with Version9Rules if a value, path or ACL in the state exceeds the limits of cluster
-// version 8. A small one needs only Version2Rules, because a restore uses the oldest format that fits.
+// A backup (State.Plain) is labeled with Version9Rules if a value, path or ACL exceeds the limits of cluster version 8,
+// including those in policies, quotas and watches. Such a state survives a snapshot. A small backup needs only
+// Version2Rules, because a restore uses the oldest format that fits.
 func TestABackupBeyondTheLegacyLimitsRequiresVersion9(t *testing.T) {
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for name, txn := range map[string]*Txn{
@@ -147,6 +149,8 @@ func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 	}
 }
 
+// Very large records have their own byte limit in the event buffer. With a limit of 20 MiB, only the newest two of four
+// 9 MiB records remain.
 func TestTheEventBufferEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
 	limits := defaultRetention
 	limits.largeEventBytes = 20 << 20
@@ -180,6 +184,8 @@ func TestACLChangesInATransactionAreLimitedByTheZnodesDataSize(t *testing.T) {
 	r.do(ops[1:]...)
 }
 
+// A transaction can create 1,000 missing ancestors with the Parents option if their paths are short. It fails with
+// TooLarge if their paths add up to 60 MB.
 func TestImplicitParentsAreLimitedByTheirTotalPathLength(t *testing.T) {
 	r := newRigWith(t, Version9Rules)
 	ops := func(prefix string) (ops []Op) {

@@ -148,6 +148,7 @@ func TestTreeDeleteIsBounded(t *testing.T) {
 	}
 }
 
+// With the Parents option, one transaction may create MaxParents missing ancestors. More fail with TooLarge.
 func TestImplicitParentsPerTransactionAreBounded(t *testing.T) {
 	r := newRig(t)
 	deep := func(n, levels int) (ops []Op) {
@@ -188,7 +189,7 @@ func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 		t.Errorf("the repeated transaction = %+v, want a replay of TooLarge", res)
 	}
 	if more := r.State().Outcomes.Bytes() - before; more > 200 {
-		t.Errorf("the refusal takes %d bytes, want at most 200", more)
+		t.Errorf("the stored rejection takes %d bytes, want at most 200", more)
 	}
 
 	t.Log("each name counts as its length plus a fixed overhead")
@@ -217,7 +218,8 @@ func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	r.do(list)
 }
 
-// Outcomes with many large numbers or a long path stay within the size that the decoder accepts.
+// An outcome is the stored result of a write with an idempotency key. Outcomes with many large numbers or a long path
+// stay within the size that the snapshot decoder accepts.
 func TestTheLargestOutcomesCanBeDecoded(t *testing.T) {
 	r := newRig(t)
 	r.at(1 << 60)

@@ -148,7 +148,7 @@ func TestMachineAgreesWithNaiveModel(t *testing.T) {
 			t.Fatal("the reloaded machine diverged from the original")
 		}
 		if m.Digest() != second.Digest() || m.Digest() != reread(t, m).Digest() {
-			t.Fatal("a machine that was restored has another digest")
+			t.Fatal("a reloaded machine has a different digest from the original")
 		}
 		for _, k := range old {
 			if !bytes.Equal(k.bytes, rapidEncode(t, k.state)) {

@@ -128,6 +128,8 @@ func TestReadChildrenDoNotChange(t *testing.T) {
 	}
 }
 
+// A CheckSession op succeeds for a live session, which may be the transaction's own. For an unknown or closed session,
+// it fails the whole transaction with SessionExpired.
 func TestCheckSessionRequiresALiveSession(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
@@ -191,7 +193,8 @@ func TestParentsAreCreatedInTheSameTransaction(t *testing.T) {
 	}
 }
 
-// A recursive delete is atomic, and equals deleting each znode of the subtree, children first.
+// A recursive delete is atomic, and equals deleting each znode of the subtree, children first. It fails for the root, a
+// missing znode or a wrong version, and is rolled back if a later op fails.
 func TestDeleteTree(t *testing.T) {
 	setUp := func() *rig {
 		r := newRig(t)

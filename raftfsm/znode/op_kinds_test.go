@@ -157,7 +157,7 @@ func TestOpReportsWhetherItReadsOrGrowsTheState(t *testing.T) {
 }
 
 // Different transactions have different fingerprints. The ID and seal of a new session are excluded, since each retry
-// has its own.
+// has its own. NewOnce gives a transaction the same fingerprint under different idempotency keys.
 func TestFingerprint(t *testing.T) {
 	a, b := path("/a"), path("/b")
 	seen := map[[16]byte]string{}

@@ -37,7 +37,7 @@ func TestModeNamesAndProperties(t *testing.T) {
 	}
 }
 
-// The numbers are in logs and snapshots, the names on the wire: neither may change.
+// The numbers are stored in logs and snapshots, and the names are sent to clients, so neither may change.
 func TestResultCodesAndOpKindsKeepTheirNumbersAndNames(t *testing.T) {
 	for i, want := range []string{
 		"ok", "rolled_back", "bad_arguments", "no_node", "node_exists", "bad_version", "not_empty",
@@ -104,7 +104,9 @@ func TestValidateChecksBasicOps(t *testing.T) {
 	}
 }
 
-// Validate checks session ops, watches and ephemerals. Apply relies on these checks.
+// Validate accepts well-formed ops that open or end a session, add or remove a watch, or create an ephemeral. It
+// rejects invalid timeouts, reasons and modes, fields that do not apply, a missing or superfluous session, and an open
+// or a watch that is combined with another op. Apply relies on these checks.
 func TestValidateChecksSessionOps(t *testing.T) {
 	a := path("/a")
 	withoutSession := func(ops ...Op) *Txn { return &Txn{Ops: ops} }
@@ -162,6 +164,8 @@ func TestValidateChecksSessionOps(t *testing.T) {
 	}
 }
 
+// Txn.Grows is true if a transaction creates or sets a znode, opens a session or adds a watch. It is false if the
+// transaction only checks, deletes, ends a session or removes a watch.
 func TestTxnReportsWhetherItGrowsTheState(t *testing.T) {
 	for _, tt := range []struct {
 		ops  []Op

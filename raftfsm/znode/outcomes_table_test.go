@@ -134,6 +134,8 @@ func TestOutcomesSurviveTheUpgradeToClientQueues(t *testing.T) {
 	}
 }
 
+// An outcome is the stored result of a write with an idempotency key. States have different digests if their outcomes
+// differ only in the key, or only in the user that made the write.
 func TestTheDigestCoversOutcomesAndTheirClients(t *testing.T) {
 	digests := map[Digest]bool{}
 	for _, write := range [][2]string{{"pay", "a"}, {"pay", "b"}, {"search", "a"}} {
@@ -173,6 +175,8 @@ func trimList(list []listedOutcome, count, size int) []listedOutcome {
 	return list
 }
 
+// The table of stored idempotent results (outcomes) matches a plain list while outcomes of several clients are randomly
+// stored and trimmed, and the table is rebuilt. Later changes do not affect an earlier view of the table.
 func TestTheOutcomeTableMatchesANaiveModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var list []listedOutcome

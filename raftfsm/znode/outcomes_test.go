@@ -32,6 +32,8 @@ func (r *rig) wantReplay(first, again *Result, before []byte) {
 	}
 }
 
+// The retry changes nothing and returns the original result, even after later writes, a reload from a snapshot, or the
+// end of its session.
 func TestRetryWithAnIdempotencyKeyReplaysTheFirstResult(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
@@ -91,6 +93,8 @@ func encodeWithoutOutcomes(r *rig) []byte {
 	return encode(r.TB, &s)
 }
 
+// A transaction that reuses an idempotency key with different ops or in a different session fails with
+// IdempotencyMismatch, and changes nothing.
 func TestReusingAKeyForAnotherTransactionIsRejected(t *testing.T) {
 	r := newRig(t)
 	r.open("ann", "bob")
@@ -128,8 +132,8 @@ func TestSessionIsOpenedOnce(t *testing.T) {
 	}
 }
 
-// An outcome is replayed for ten minutes of log time, or while its session is alive. An expired outcome is ignored even
-// if it is still stored.
+// An outcome is the stored result of a write with an idempotency key. It is replayed for ten minutes of log time, or
+// while its session is alive. An expired outcome is ignored even if it is still stored.
 func TestOutcomesExpireUnlessTheirSessionIsAlive(t *testing.T) {
 	r := newRig(t)
 	r.at(1000).once("nobody's", create("/a"))
@@ -178,7 +182,8 @@ func TestOutcomesExpireUnlessTheirSessionIsAlive(t *testing.T) {
 	}
 }
 
-// Each new outcome evicts at most evictionsPerOutcome expired ones.
+// An outcome is the stored result of a write with an idempotency key. Storing a new one evicts at most
+// evictionsPerOutcome expired ones.
 func TestExpiredOutcomesAreEvictedGradually(t *testing.T) {
 	r := newRig(t)
 	const backlog = 3*evictionsPerOutcome + 5
@@ -194,6 +199,8 @@ func TestExpiredOutcomesAreEvictedGradually(t *testing.T) {
 	}
 }
 
+// An outcome is the stored result of a write with an idempotency key. Storing one more than MaxOutcomes evicts the
+// oldest, even if its session is alive, so a retry of that write is no longer replayed.
 func TestTheOldestOutcomeIsEvictedBeyondMaxOutcomes(t *testing.T) {
 	tier.Slow(t)
 	r := newRig(t)
@@ -232,6 +239,8 @@ func TestTheOldestOutcomeIsEvictedBeyondMaxOutcomes(t *testing.T) {
 	}
 }
 
+// When the stored results of transactions with idempotency keys exceed MaxOutcomeBytes, a retry of the oldest is no
+// longer replayed. A retry of the newest still returns the data that it read.
 func TestTheOldestOutcomesAreEvictedBeyondMaxOutcomeBytes(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/a", strings.Repeat("x", MaxKeptReadBytes-1000)))
@@ -254,6 +263,8 @@ func TestTheOldestOutcomesAreEvictedBeyondMaxOutcomeBytes(t *testing.T) {
 	}
 }
 
+// DecodeState accepts a snapshot whose stored idempotent results (outcomes) just fit in MaxOutcomeBytes, and returns
+// ErrCorruptState for one more.
 func TestSnapshotBeyondMaxOutcomeBytesIsRejected(t *testing.T) {
 	tier.Slow(t)
 	b := rawReadOutcome(t, strings.Repeat("x", DefaultDataBytes))
@@ -271,6 +282,8 @@ func rawReadOutcome(t *testing.T, data string) []byte {
 	return rawOutcome(5, OutcomeTime+50, 0, successBody(1, rawOpResult(keptFound|keptData, 0, stat, text(data))))
 }
 
+// Machines that start from the same state each replay their own writes with idempotency keys, but not each other's. The
+// shared state does not change.
 func TestMachinesFromOneStateHaveIndependentOutcomes(t *testing.T) {
 	r := newRig(t)
 	for i := range 10 {

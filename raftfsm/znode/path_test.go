@@ -12,7 +12,8 @@ func levels(n int) string { return strings.Repeat("/x", n) }
 // long is a path of one name, n bytes in all.
 func long(n int) string { return "/" + strings.Repeat("x", n-1) }
 
-// ParsePath rejects an invalid path with a PathError that has the path and a reason. Each is paired with a similar valid one.
+// ParsePath rejects each invalid path with a PathError that contains the path and a reason, and accepts a similar valid
+// path.
 func TestParsePath(t *testing.T) {
 	for _, tt := range []struct{ name, refused, accepted string }{
 		{"nothing", "", "/"},
@@ -54,7 +55,7 @@ func TestParsePath(t *testing.T) {
 			if p, err := ParsePath(tt.refused); err == nil {
 				t.Errorf("%.40q was accepted as %.40q", tt.refused, p)
 			} else if pe := (*PathError)(nil); !errors.As(err, &pe) || pe.Path != tt.refused || pe.Reason == "" {
-				t.Errorf("the error %v does not say which path and why", err)
+				t.Errorf("ParsePath() = %v, want a PathError with the path and a reason", err)
 			}
 			if p, err := ParsePath(tt.accepted); err != nil || p.String() != tt.accepted {
 				t.Errorf("ParsePath(%.40q) = %.40q, %v, want the same path", tt.accepted, p, err)
@@ -148,7 +149,8 @@ func TestMustPathPanicsOnAnInvalidPath(t *testing.T) {
 	MustPath("no")
 }
 
-// An accepted path survives a round trip, has a valid parent, and equals its parent joined with its name.
+// An accepted path survives a round trip, has a valid parent, and equals its parent joined with its name. An accepted
+// prefix gives a valid path when a sequence number is appended.
 func FuzzParsePath(f *testing.F) {
 	for _, s := range []string{"/", "/a/b", "/a//b", "/..", "/é/😀", "/holt", "/a\x00", "\xff", levels(129)} {
 		f.Add(s)
@@ -156,7 +158,7 @@ func FuzzParsePath(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		if p, err := ParsePrefix(s); err == nil {
 			if _, err := ParsePath(p.Numbered(7).String()); err != nil {
-				t.Errorf("prefix %q was accepted, its seventh path is not: %v", s, err)
+				t.Errorf("prefix %q was accepted, but is invalid with the sequence number 7: %v", s, err)
 			}
 		}
 		p, err := ParsePath(s)

@@ -65,7 +65,9 @@ func TestFormerPoliciesAgreeWithTheStatesThatHadThem(t *testing.T) {
 	}
 }
 
-// When one team's policy changes exceed MaxFormerPolicyBytes, only that team loses access to its past. The superuser keeps it.
+// Replaced access policies are kept to authorize reads of past states. When one team's policy changes exceed
+// MaxFormerPolicyBytes, that team can no longer read the past of its subtree. Another team's access to its own past is
+// unchanged, and the superuser can still read the first team's.
 func TestATeamThatFloodsTheFormerPoliciesClosesOnlyItsOwnHistory(t *testing.T) {
 	r := newPolicyRig(t)
 	r.grant("/teams/pay", "pay")

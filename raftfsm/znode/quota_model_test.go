@@ -184,6 +184,8 @@ func (q *quotaModel) compareTotals() {
 	}
 }
 
+// Under random writes, quota changes, restarts and restores, the state's size and each quota's usage equal a naive
+// recount. Writes are rejected by the size limit or a hard quota as the model predicts, and then change nothing.
 func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 	tier.Slow(t)
 	outcomes := make(map[string]int)
@@ -218,7 +220,7 @@ func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 	}
 	for _, outcome := range []string{"ok", "size", "subtree", "no_node"} {
 		if outcomes[outcome] < 100 {
-			t.Errorf("only %d transactions ended with %s: %v", outcomes[outcome], outcome, outcomes)
+			t.Errorf("%d transactions ended with %s, want at least 100; counts: %v", outcomes[outcome], outcome, outcomes)
 		}
 	}
 }

@@ -109,8 +109,8 @@ func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	}
 }
 
-// A claim is an empty znode with a TTL that marks a queue item as taken. A transaction that also adds other data to the
-// subtree is rejected.
+// A claim is an empty znode with a TTL that marks a queue item as taken. Any other growth of a subtree at its hard
+// quota fails with QuotaExceeded, even in the same transaction as a lock or a claim.
 func TestAFullQuotaAcceptsOnlyLocksClaimsSmallEphemeralsAndEmptyContainers(t *testing.T) {
 	ephemeral := func(size int) Op { return CreateOp(path("/q/lock"), strings.Repeat("x", size), Ephemeral) }
 	claimWithData := claimOp("/q/item-0/taken")
@@ -141,8 +141,8 @@ func TestAFullQuotaAcceptsOnlyLocksClaimsSmallEphemeralsAndEmptyContainers(t *te
 	}
 }
 
-// The reserve beyond a full quota is bounded. Plain ephemerals may use half of its znodes, which leaves a quarter each
-// for claims and locks.
+// A subtree at its hard quota has a reserve of MinQuotaReserveCount znodes and MinQuotaReserveBytes bytes. Plain
+// ephemerals may use half of those znodes, which leaves a quarter each for queue claims and locks.
 func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
 	r := fullQueue(t)
 	r.open("leaky")
@@ -156,7 +156,7 @@ func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
 	})
 	// The lock's container takes one znode of the last quarter.
 	if leaked != MinQuotaReserveCount/2 || claims != MinQuotaReserveCount/4 || locks != MinQuotaReserveCount/4-1 {
-		t.Errorf("the reserve held %d leaked znodes, %d claims and %d locks; want a half and two quarters", leaked, claims, locks)
+		t.Errorf("the reserve held %d leaked znodes, %d claims and %d locks; want a half, a quarter, and one less than a quarter of MinQuotaReserveCount", leaked, claims, locks)
 	}
 
 	r = fullQueue(t)
@@ -202,6 +202,8 @@ func TestAQueueFarAboveItsQuotaCanBeDrained(t *testing.T) {
 	}
 }
 
+// A claim is an empty znode with a TTL that marks a queue item as taken. When the whole state is at its size limit,
+// creating one succeeds under Version9Rules, and fails with QuotaExceeded under Version8Rules.
 func TestAQueueItemCanBeClaimedInAFullStateOnlyFromVersion9On(t *testing.T) {
 	for rules, want := range map[Rules]Code{Version8Rules: QuotaExceeded, Version9Rules: OK} {
 		r := newRig(t)

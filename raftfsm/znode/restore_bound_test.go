@@ -8,7 +8,8 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// Clusters are lost and rebuilt from any of the earlier backups, some of them more than once.
+// A cluster is repeatedly lost and rebuilt from a random earlier backup while the clock advances. Each new cluster
+// continues above the highest zxid of the lost one, and below 2^53.
 func TestZxidsAfterARestoreExceedAllThatWereIssued(t *testing.T) {
 	rng := rand.New(rand.NewPCG(51, 2))
 	now, highest := int64(1_800_000_000_000), Zxid(0)

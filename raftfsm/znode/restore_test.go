@@ -82,7 +82,8 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 }
 
 // When a machine restores its own earlier backup, the znodes that change get new zxids, so that no earlier ETag
-// matches. The other znodes keep their stats, and all sessions end.
+// matches. The other znodes keep their stats, and all sessions end. Sequence numbers that were issued after the backup
+// are not reused.
 func TestRestoreOverALaterStateInvalidatesChangedZnodes(t *testing.T) {
 	r := newRigWithSessions(t)
 	backup := decode(t, r.encoded())
@@ -126,7 +127,8 @@ func TestRestoreOverALaterStateInvalidatesChangedZnodes(t *testing.T) {
 	r.wantConsistent()
 }
 
-// A restore continues at the later of the backup's time and the machine's.
+// A restore continues at the later of the backup's time and the machine's. These machines use the initial rules; from
+// TimeCorrectionRules on, a restore can set the time back.
 func TestRestoreNeverMovesTimeBack(t *testing.T) {
 	for _, c := range []struct{ then, now, want int64 }{{1000, 5000, 5000}, {9000, 5000, 9000}} {
 		old := newRig(t)
@@ -218,7 +220,8 @@ func first(s *Sessions) (first *Session) {
 	return nil
 }
 
-// A snapshot records the zxid of the last restore, and uses the newer format only after a restore.
+// A snapshot records the zxid of the last restore, and uses formatRestored only after a restore. DecodeState rejects a
+// snapshot whose event buffer begins before that zxid. Lift does not count as a restore.
 func TestTheRestoreIsInTheEncoding(t *testing.T) {
 	r := newRigWithSessions(t)
 	if b := r.encoded(); b[len(stateMagic)] != formatOutcomes {
@@ -238,6 +241,8 @@ func TestTheRestoreIsInTheEncoding(t *testing.T) {
 	}
 }
 
+// Checksum accepts an encoded state that is written in two parts, split at any byte. It returns ErrCorruptState if the
+// state is truncated or a byte is changed.
 func TestChecksumVerifiesAStateWithoutDecodingIt(t *testing.T) {
 	b := newRigWithSessions(t).encoded()
 	verify := func(parts ...[]byte) error {
@@ -297,7 +302,9 @@ func TestStateFormatFourIsWritten(t *testing.T) {
 	}
 }
 
-// RestoreReturningPolicies brings back a deleted policy only if it grants no new access and its subtree is not in use.
+// RestoreReturningPolicies brings back an access policy that was deleted after the backup only if it grants no new
+// access and its subtree is not in use. RestoredPolicies lists those policies, and the paths whose access still differs
+// from the backup.
 func TestARestoreReturnsOnlyPoliciesThatGrantNothingNew(t *testing.T) {
 	type policies map[string]string
 	const pay, all = "group:pay:r", "world:anyone:r"
@@ -395,6 +402,8 @@ func TestSeedAppliesOnlyToANewState(t *testing.T) {
 	}
 }
 
+// A machine that was seeded with empty initial data still counts as new, so a restore keeps the stat of the backup's
+// znode instead of giving it new zxids.
 func TestRestoreAfterAnEmptySeedKeepsTheStats(t *testing.T) {
 	p := MustPath("/a")
 	backup := newestMachine(1, PutOp(p, "first"), PutOp(p, "second")).State()

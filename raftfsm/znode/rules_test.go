@@ -60,8 +60,9 @@ func TestTagWithOnlyACzxid(t *testing.T) {
 	r.do(check("/", Tag{Version: AnyVersion})) // The root's czxid is 0.
 }
 
-// The rules never decrease, and survive a snapshot, a restore and a recovery. A state with Version2Rules uses format 3,
-// which older releases can read.
+// The rules are the version of the state machine's behavior. They never decrease, and survive a snapshot, a restore and
+// a recovery (Lift). A state with Version2Rules and a backup (Plain) use format 3, which older releases can read.
+// Damage to a snapshot that records the rules is detected.
 func TestTheRulesAreInTheState(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -106,7 +107,8 @@ func TestEveryKindOfOpHasANameAndRequiredRules(t *testing.T) {
 	}
 }
 
-// A member of cluster version 9 decodes at most 64 identities in 4,112 bytes, including four bytes before each name.
+// A transaction requires Version10Rules if its caller has more than 64 identities, or if they take more than 4,112
+// bytes, including four bytes before each name. A member of cluster version 9 cannot decode more.
 func TestManyIdentitiesRequireVersion10(t *testing.T) {
 	for _, c := range []struct {
 		count, nameBytes int
@@ -120,6 +122,7 @@ func TestManyIdentitiesRequireVersion10(t *testing.T) {
 	}
 }
 
+// A backup is labeled with Version9Rules if a znode's ACL or a policy names a SASL identity or a single sign-on group.
 func TestABackupThatNamesExternalIdentitiesRequiresVersion9(t *testing.T) {
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for _, id := range []acl.ID{{Scheme: acl.SASL, Name: "kafka"}, {Scheme: acl.Group, Name: "sso:pay"}} {

@@ -23,7 +23,7 @@ func TestSequenceNumbersCountUpFromZeroWithTenDigits(t *testing.T) {
 		r.wantNext("/p/n-", p.Numbered(i).String())
 	}
 	if !r.has("/p/n-0000000000") || !r.has("/p/n-0000000104") {
-		t.Error("numbers do not have ten digits")
+		t.Error("after 105 sequential creates, /p/n-0000000000 or /p/n-0000000104 is missing")
 	}
 }
 

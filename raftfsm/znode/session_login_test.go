@@ -98,6 +98,7 @@ func TestProvisionalSessionsHaveABudget(t *testing.T) {
 	}
 }
 
+// A session's user and its pending login survive a snapshot, and damage to that snapshot is detected.
 func TestASessionsLoginSurvivesASnapshot(t *testing.T) {
 	r := newRigWithNewestRules(t).at(1000)
 	owner := r.open("s")

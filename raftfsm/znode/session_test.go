@@ -12,7 +12,8 @@ func openWith(l Label) Op {
 	return op
 }
 
-// A session keeps its label through writes and snapshots, and the digest covers the label.
+// A session keeps its label through writes and snapshots, and the digest covers the label. The label is the client's
+// name and address. A backup (Plain) of such a state still uses format 3.
 func TestALabelIsPartOfTheState(t *testing.T) {
 	digests := map[Digest]bool{}
 	labels := []Label{{}, {Name: "::1"}, {From: "::1"}, {"büro 7", "10.0.0.7"}}
@@ -96,11 +97,12 @@ func TestTakeOverRejectsOlderGenerations(t *testing.T) {
 	}
 	closing.Generation = 2
 	if res := r.Apply(closing); res.Code != OK {
-		t.Errorf("closing got %s, want ok", res.Code)
+		t.Errorf("closing the session in its current generation = %s, want ok", res.Code)
 	}
 	r.wantTxnRejected(SessionExpired, 0, inGeneration("ann", 2, TakeOverOp(700)))
 }
 
+// A client that takes over a session renews it, so an expiry that the leader proposed earlier fails with SessionUsed.
 func TestTakeOverCancelsAProposedExpiry(t *testing.T) {
 	r := newRigWithNewestRules(t).at(1)
 	owner := r.open("ann")

@@ -157,6 +157,8 @@ func TestTransactionsOfAnEndedSession(t *testing.T) {
 	}
 }
 
+// Opening a session fails with BadArguments if its key belongs to a live session, or to an ended one whose tombstone is
+// still kept, also after a reload.
 func TestKeyOfALiveOrEndedSessionCannotBeReused(t *testing.T) {
 	r := newRig(t)
 	again := transaction([]Op{OpenSessionOp(key("ann"), 20_000)})
@@ -225,7 +227,7 @@ func TestTheOldestTombstoneIsEvictedBeyondMaxTombstones(t *testing.T) {
 		t.Errorf("there are %d tombstones, the first %v, the last %v, want MaxTombstones, with only the first evicted", len(s.tombstones), s.Ended(1), s.Ended(o))
 	}
 	if s.keys.Len() != MaxTombstones {
-		t.Errorf("%d keys are taken, want MaxTombstones", s.keys.Len())
+		t.Errorf("the index has %d session keys, want MaxTombstones", s.keys.Len())
 	}
 }
 
@@ -294,7 +296,8 @@ func TestReasonsHaveNames(t *testing.T) {
 	}
 }
 
-// Later changes to sessions do not affect a published state, or another machine that started from it.
+// Later changes to sessions do not affect a published state, or another machine that started from it. Consecutive
+// states share the session table if it has not changed.
 func TestStatesKeepTheirSessions(t *testing.T) {
 	r := newRig(t)
 	o := r.open("ann")
@@ -314,7 +317,7 @@ func TestStatesKeepTheirSessions(t *testing.T) {
 		t.Error("two machines that started from one state affected each other")
 	}
 	if a, b := r.State(), r.State(); a.Sessions != b.Sessions {
-		t.Error("the table is copied though nothing changed in it")
+		t.Error("State() copied the session table although it had not changed")
 	}
 }
 

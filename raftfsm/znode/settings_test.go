@@ -2,8 +2,8 @@ package znode
 
 import "testing"
 
-// The AwaitData setting survives snapshots, quotas and other settings. The first write to the tree or a restore clears it,
-// and it cannot be set again.
+// The AwaitData setting marks an empty state that is waiting for its data. It survives snapshots, new quotas and
+// changes of other settings. The first write to the tree or a restore clears it, and it cannot be set again.
 func TestAwaitDataLastsUntilTheStateHasData(t *testing.T) {
 	for name, addData := range map[string]func(*rig){
 		"a znode":         func(r *rig) { r.do(create("/a")) },

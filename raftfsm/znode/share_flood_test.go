@@ -87,7 +87,8 @@ func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing
 	}
 }
 
-// Two teams together exceed MaxFormerPolicyBytes with policy changes. A third team can still read its past.
+// Replaced access policies are kept to authorize reads of past states. When policy changes in two subtrees together
+// exceed MaxFormerPolicyBytes, the owner of a third subtree can still read its past.
 func TestTwoSubtreesThatFloodTheFormerPoliciesCloseOnlyTheirOwnHistory(t *testing.T) {
 	tier.Slow(t)
 	r := newPolicyRig(t)

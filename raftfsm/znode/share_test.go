@@ -180,17 +180,20 @@ func TestFiredWatchesCountTowardsTheShareOfTheirClient(t *testing.T) {
 		r.Apply(r.asSearch(transaction([]Op{parent, PutOp(p, ""), DeleteOp(p)})))
 	}
 	if r.sessions.spent.Len() < 40 || r.sessions.size > sizeLimit*3/16+1000 {
-		t.Errorf("%d fired watches take %d bytes, want the client's share of %d", r.sessions.spent.Len(), r.sessions.size, sizeLimit*3/16)
+		t.Errorf("%d fired watches take %d bytes, want at least 40 watches within about the client's share of %d", r.sessions.spent.Len(), r.sessions.size, sizeLimit*3/16)
 	}
 }
 
-// One client can open sessions until it is rejected with ReserveLimit, rather than ShareLimit.
+// If the only quota is a soft one, a client is not held to a share of the state's size limit. It can open sessions
+// until the state's reserve is used up, so the rejection names ReserveLimit rather than ShareLimit.
 func TestASoftQuotaDoesNotEnableThePerClientLimitOnSessions(t *testing.T) {
 	r := limitedRig(t, 1<<20)
 	r.do(SetQuotaOp(path("/search"), QuotaLimits{Count: 1, Bytes: 1}))
 	r.applyUntilRejected(ReserveLimit, func(i int) *Txn { return openAs("search", fmt.Sprint(i)) })
 }
 
+// An anonymous session that owns an ephemeral can log in as a user whose sessions already fill that user's share of the
+// state's size limit.
 func TestASessionWithALockCanLogInBeyondTheShareOfItsUser(t *testing.T) {
 	r := teamRig(t, 1<<20)
 	r.Apply(openAs("", "holder"))

@@ -39,6 +39,8 @@ func (r *rig) fill() {
 	r.applyUntilRejected(SizeLimit, func(i int) *Txn { return transaction([]Op{create(fmt.Sprintf("/f%06d", i))}) })
 }
 
+// When the state is at its size limit, a transaction that adds persistent data fails with QuotaExceeded. A set of the
+// same size, a delete, and a create together with a delete of the same size succeed.
 func TestAFullStateRejectsOnlyNetGrowth(t *testing.T) {
 	r := limitedRig(t, 100_000)
 	big := strings.Repeat("x", 5000)
@@ -76,7 +78,7 @@ func TestLeakingClientsCannotTakeTheWholeReserve(t *testing.T) {
 	r.doInSession("modest", QueueOp(prefix("/locks/l/lock-"), "host"))
 	r.doInSession("modest", watch("/locks", ChildrenWatch))
 	if size := r.State().Size(); size > 100_000+MinReserveBytes {
-		t.Errorf("the state has %d bytes, which exceeds the reserve", size)
+		t.Errorf("the state has %d bytes, want at most the size limit plus MinReserveBytes", size)
 	}
 }
 
@@ -125,6 +127,8 @@ func TestSpentWatchesRespectTheSizeLimit(t *testing.T) {
 	}
 }
 
+// A write with an idempotency key is rejected by a subtree's quota or by the state's size limit. After a reload, a
+// retry replays the rejection with the same limit and path.
 func TestAReplayedRejectionNamesItsLimit(t *testing.T) {
 	r := limitedRig(t, 10_000)
 	r.do(SetQuotaOp(Root, QuotaLimits{Count: 1, Bytes: Unlimited, Hard: true}))
@@ -139,6 +143,8 @@ func TestAReplayedRejectionNamesItsLimit(t *testing.T) {
 	}
 }
 
+// DecodeBackup returns ErrStateTooLarge without reading the rest of a backup that far exceeds the size limit. It
+// accepts a backup that exceeds the limit by no more than the reserve.
 func TestDecodeBackupStopsEarlyInAnOversizedTree(t *testing.T) {
 	r := limitedRig(t, 0)
 	for i := range 12 {
@@ -232,7 +238,7 @@ func TestARestoreKeepsTheSettingsAndChoosesTheQuotas(t *testing.T) {
 			got += fmt.Sprint(q.Path, q.Count, q.Used)
 		}
 		if got != c.want || r.Settings().QuotaBytes != 10_000 {
-			t.Errorf("%s: the quotas are %q and the settings %+v, want %q", name, got, r.Settings(), c.want)
+			t.Errorf("%s: the quotas are %q and the settings %+v, want %q and QuotaBytes 10000", name, got, r.Settings(), c.want)
 		}
 	}
 }

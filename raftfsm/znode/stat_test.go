@@ -92,10 +92,12 @@ func TestNeitherAnEarlierTimestampNorARejectedTransactionMovesTheStatesTime(t *t
 	}
 	r.at(200).try(remove("/not/there"))
 	if now := r.State().Time; now != 100 {
-		t.Errorf("a refused transaction moved the time of the state to %d", now)
+		t.Errorf("after a rejected transaction, the state's time is %d, want 100", now)
 	}
 }
 
+// A successful transaction that writes uses exactly one zxid, even if it sets equal data or deletes the znode that it
+// created. Checks and rejected transactions without an idempotency key use none.
 func TestOnlyChangesAdvanceTheZxid(t *testing.T) {
 	r := newRig(t)
 	for _, tt := range []struct {

@@ -88,7 +88,7 @@ func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, hasTTL := tree.Get(path("/a")).Data(), tree.Get(path("/ttl")) != nil; got != want || hasTTL != (at >= rightTime) {
-			t.Errorf("at %d, /a is %q, want %q; /ttl exists: %t", at, got, want, hasTTL)
+			t.Errorf("at %d, /a is %q and /ttl exists = %t, want %q and %t", at, got, hasTTL, want, at >= rightTime)
 		}
 	}
 
@@ -108,7 +108,8 @@ func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 // clockStep lets some true time pass, sets the clock's error, and writes. A sleep passes without entries.
 type clockStep struct{ slept, wrongBy int64 }
 
-// After clock corrections, a read by time returns either the value at that true time or an UncertainTimeError.
+// After clock corrections, a read by time returns either the value at that true time or an UncertainTimeError. Each
+// case also names how many of the latest writes must be readable without that error.
 func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
 	const second, hour = 1000, QuietPause
 	var daily []clockStep
@@ -174,8 +175,8 @@ func TestChangesGetTheirTimesBackWhenTheClocksReturn(t *testing.T) {
 	}
 }
 
-// A forward clock jump counts towards a TTL if it looks like a suspended machine waking up, but not if it undoes an
-// earlier backward jump. Under Version10Rules, not even the former counts.
+// A forward clock jump counts towards a znode's TTL if it looks like a suspended machine waking up, but not if it
+// undoes an earlier backward jump. Under Version10Rules, the jump after a suspension does not count either.
 func TestWhichLeapsCountForATTL(t *testing.T) {
 	const hour = QuietPause
 	for name, tt := range map[string]struct {

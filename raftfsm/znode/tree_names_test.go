@@ -123,6 +123,8 @@ func treeWithChildren(count int) *Tree {
 	return tree
 }
 
+// Tree.Names caches encoded child names. After one child is added to 20,000, a listing encodes at most a tenth of the
+// names again. A garbage collection empties the cache, so the next listing encodes them all.
 func TestOnlyChangedNamesAreEncodedAgainUntilAGarbageCollection(t *testing.T) {
 	const children = 20_000
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))

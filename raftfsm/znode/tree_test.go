@@ -74,6 +74,7 @@ func TestPagingThroughChildrenYieldsEachOnceInOrder(t *testing.T) {
 	}
 }
 
+// Tree.All yields every znode, and each one after its parent.
 func TestAllGivesParentsFirst(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"), create("/a/b/c"), create("/a!"), create("/a!/x"), create("/a-"), create("/a-/b"))
@@ -85,7 +86,7 @@ func TestAllGivesParentsFirst(t *testing.T) {
 		seen[n.Path().String()] = true
 	}
 	if len(seen) != 8 || r.tree.Len() != 8 {
-		t.Errorf("%d znodes, Len says %d, want 8", len(seen), r.tree.Len())
+		t.Errorf("All() yields %d znodes and Len() = %d, want 8 for both", len(seen), r.tree.Len())
 	}
 }
 

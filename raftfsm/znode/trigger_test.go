@@ -89,6 +89,8 @@ func (r *rig) change(what string) {
 	}
 }
 
+// For each change, watched path and watch mode in the triggers table, a session gets exactly the listed event or none,
+// or cannot add the watch. A watch is removed only if it is one-shot and has fired.
 func TestWatchesFireAsInTheTriggerTable(t *testing.T) {
 	var modes []WatchMode
 	rows := 0

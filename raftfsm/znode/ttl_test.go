@@ -33,6 +33,8 @@ func (r *rig) wantReaped(now int64, want ...string) {
 	}
 }
 
+// A container does not expire while it has a child. It expires ContainerLinger after its last child is deleted, and
+// creating and deleting another child restarts that period.
 func TestContainerExpiresAfterItsLastChildIsDeleted(t *testing.T) {
 	r := newRig(t)
 	r.at(0).do(container("/foo"), create("/foo/bar"))
@@ -56,6 +58,7 @@ func TestNestedContainersExpireOneLevelAtATime(t *testing.T) {
 }
 
 // A container that never had a child expires only after ContainerGrace, which leaves time to create the first child.
+// Setting its data does not extend that period.
 func TestContainerThatWasNeverUsed(t *testing.T) {
 	r := newRig(t)
 	r.at(1000).do(container("/c"))

@@ -12,7 +12,7 @@ func TestNestedCreate(t *testing.T) {
 	r.at(7).do(create("/a"), create("/a/b"), create("/a/b/c"))
 	for _, p := range []string{"/a", "/a/b", "/a/b/c"} {
 		if s := r.stat(p); s.Czxid != 1 || s.Mzxid != 1 || s.Pzxid != 1 || s.Ctime != 7 {
-			t.Errorf("%s does not share the transaction's zxid and time: %+v", p, s)
+			t.Errorf("the stat of %s is %+v, want the transaction's zxid 1 and time 7", p, s)
 		}
 	}
 	r.do(remove("/a/b/c"), remove("/a/b"), remove("/a"))

@@ -40,8 +40,8 @@ func newVerifiedRig(t *testing.T) *rig {
 
 func proceed() bool { return true }
 
-// After any part of the state is corrupted in memory, Verify and Encode fail with ErrDamagedState, and the partial
-// output of Encode cannot be decoded.
+// After a znode, previous version, session, watch, quota, policy, account, event or stored outcome is corrupted in
+// memory, Verify and Encode fail with ErrDamagedState, and the partial output of Encode cannot be decoded.
 func TestDamagedMemoryIsNeitherVerifiedNorSaved(t *testing.T) {
 	znode := func(r *rig, p string) *Znode { return r.tree.Get(path(p)) }
 	for name, damage := range map[string]func(r *rig){
@@ -115,7 +115,7 @@ func TestVerifyFindsDamageToInternalStructures(t *testing.T) {
 			t.Errorf("after damage to %s, Verify() = %v, want %v", name, err, ErrDamagedState)
 		}
 		if err := s.Verify(func() bool { return false }); name == "a tag" && err != nil {
-			t.Errorf("Verify() = %v although it was stopped early", err)
+			t.Errorf("Verify() = %v when it is stopped early, want nil", err)
 		}
 	}
 }

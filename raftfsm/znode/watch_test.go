@@ -12,7 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The test also checks which names ParseWatchMode accepts and which modes are one-shot.
+// Each watch mode and event type has its expected name. ParseWatchMode accepts the five real modes, but not "any" or
+// "unknown". The data, exists and children modes are one-shot.
 func TestWatchModesAndEventTypesHaveNames(t *testing.T) {
 	for i, want := range []string{"any", "data", "exists", "children", "persistent", "persistent_recursive", "unknown"} {
 		m := WatchMode(i)
@@ -268,6 +269,8 @@ func TestWatchesAreRemovedWithTheirSession(t *testing.T) {
 	r.wantNotified(ann)
 }
 
+// At MaxSessionWatches, adding a new watch fails with QuotaExceeded, unless NoNode applies. Adding an existing watch
+// succeeds, and another session is unaffected. A watch that is removed or has fired frees a slot.
 func TestWatchesPerSessionAreBounded(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
@@ -306,7 +309,7 @@ func TestTotalNumberOfWatchesIsBounded(t *testing.T) {
 		treeOf(s.byOwner).Load(&Watch{Mode: PersistentWatch, Owner: 2 + i}) // The limit uses only this index.
 	}
 	if res := r.Apply(sessionTxn("ann", watch("/", DataWatch))); res.Code != OK {
-		t.Errorf("the last watch that fits: %s, want ok", res.Code)
+		t.Errorf("adding the last watch within the limit = %s, want ok", res.Code)
 	}
 	if res := r.Apply(sessionTxn("ann", watch("/", ChildrenWatch))); res.Code != QuotaExceeded {
 		t.Errorf("adding a watch beyond the limit = %s, want QuotaExceeded", res.Code)
@@ -326,7 +329,7 @@ func flood(t testing.TB, m *Machine) {
 	}
 	for range MaxHistoryBytes/(LegacyTxnOps*LegacyPathBytes) + 2 {
 		if r := m.Apply(transaction(ops)); r.Code != OK {
-			t.Fatalf("the flood is refused: %s", r.Code)
+			t.Fatalf("a write of the flood = %s, want ok", r.Code)
 		}
 	}
 	if floor := m.history.Floor(); floor < before {
