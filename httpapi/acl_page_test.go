@@ -9,8 +9,8 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// For the web UI, an ACL reports the caller's permissions, a listing counts the children that it omits, and a failed login
-// by a script gets no Basic challenge.
+// GET /v1/acl reports the caller's own permissions, and a listing of children counts those that the caller may not
+// read. A failed login with an X-Requested-With header, as the web UI sends it, gets 401 without a Basic challenge.
 func TestResponsesReportTheCallersPermissions(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/a?acl=world:anyone:r&acl=auth::cdrwa" + basic("ann") + "\n\nx").is(201)

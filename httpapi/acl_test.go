@@ -10,7 +10,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// An ACL can be read, polled and changed with If-Match. Only callers with the admin permission see its password hashes.
+// An ACL can be read conditionally, and changed with its own ETag in If-Match. An anonymous reader sees its password
+// hashes masked and cannot change it. A change that leaves only the admin permission ends a reader's long poll with
+// 403, and the administrator can then read the ACL but not the data.
 func TestACLsOverHTTP(t *testing.T) {
 	s := start(t)
 	ann, body := acl.DigestOf("ann", "ann").Name, func(entries string) string {
@@ -38,8 +40,8 @@ func TestACLsOverHTTP(t *testing.T) {
 	s.do("GET /v1/znodes/a"+basic("ann")).fails(403, wire.NoAuth)
 }
 
-// An invalid ACL gets 400, and an invalid Authorization header gets 401. Neither is proposed. A valid ACL is also
-// rejected while the cluster version is too old.
+// An invalid ACL, or an acl parameter on a PUT with If-Match, gets 400. An invalid Authorization header gets 401 with a
+// Basic challenge. A valid ACL gets 503 while the cluster version is too old. None of these requests is proposed.
 func TestInvalidACLsAndCredentialsAreRejected(t *testing.T) {
 	s := start(t)
 	for _, query := range []string{"auth::cdrwa", "world:bob:r", "digest:bob:secret:r", "world:anyone:x", "", "kerberos:bob:r"} {
@@ -74,8 +76,9 @@ func TestWhoAmI(t *testing.T) {
 	}
 }
 
-// A member that knows of no ACL proposes writes without the caller's identity. If an ACL has been set meanwhile, it must
-// propose the write again with the identity.
+// A lagging member that knows of no ACL proposes writes without the caller's identity. If an ACL has been set
+// meanwhile, the write still succeeds for the user that the ACL permits, and gets 403 for another user. Reusing the
+// first user's idempotency key replays the result only for that user.
 func TestWriteIsAuthorizedOnAMemberThatHasNotSeenTheFirstACL(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -89,8 +92,9 @@ func TestWriteIsAuthorizedOnAMemberThatHasNotSeenTheFirstACL(t *testing.T) {
 	s.do("PUT /v1/znodes/a"+basic("ann")+"\nIdempotency-Key: k\n\ny").is(200).has("Idempotent-Replayed", "true")
 }
 
-// An export with include=acl imports with the same ACLs, and an existing ACL is overwritten only with replace=true. A
-// caller without the admin permission exports masked hashes, which an import rejects.
+// An export with include=acl imports with the same ACLs, and an existing ACL is overwritten only with replace=true. An
+// anonymous export has masked hashes, which an import rejects. A listing of children can include ACLs too. At cluster
+// version 5, an import with ACLs gets 503.
 func TestTreeExportAndImportPreserveACLs(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/a?acl=auth::cdrwa,world:anyone:r" + basic("ann") + "\n\nx").is(201)

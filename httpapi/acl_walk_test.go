@@ -164,7 +164,8 @@ func startWithVault(t *testing.T) (s *server, annsSession string) {
 	return s, session.Owner
 }
 
-// Neither direct reads nor global listings nor errors reveal a protected subtree to a caller that may not read it.
+// Sample requests for the routes in openapi.yaml reveal no name or data of an ACL-protected subtree to callers that may
+// not read it, while its owner does see them. The test fails if a route has no entry in routeSamples.
 func TestNoRouteLeaksUnreadableZnodes(t *testing.T) { walkAllRoutes(t, startWithVault) }
 
 func walkAllRoutes(t *testing.T, startWithVault func(*testing.T) (*server, string)) {
@@ -239,7 +240,8 @@ func (s *server) follow(target, login string, opened func(), word string) string
 	return ""
 }
 
-// Permissions apply to the initial state, to replayed and live events, and after a reset.
+// Watch and session streams mention an ACL-protected subtree to its owner, but not to an anonymous caller or another
+// user. This holds for the initial state, for replayed and live events, and after a reset.
 func TestStreamsOmitUnreadableZnodes(t *testing.T) {
 	tier.Race(t)
 	walkAllStreams(t, startWithVault)

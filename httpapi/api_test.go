@@ -37,7 +37,7 @@ func TestInvalidConfigsAreRejected(t *testing.T) {
 		cfg := n.Config()
 		tt.change(&cfg)
 		if _, err := cfg.NewAPI(); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("got the error %v, want one with %q", err, tt.want)
+			t.Errorf("NewAPI() returned the error %v, want one with %q", err, tt.want)
 		}
 	}
 }

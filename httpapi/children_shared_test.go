@@ -327,8 +327,8 @@ func TestListingsAndPollsReturnTheSamePageAtEverySize(t *testing.T) {
 	}
 }
 
-// A long poll that shares its listing with other polls still ends with the right status, such as 304 at its timeout or
-// 403 after a denial.
+// A long poll that shares its page of children with another poll gets 304 at its timeout, 403 when the caller loses the
+// read permission on the parent, and 404 when the parent is deleted.
 func TestPollsOfASharedPageEndWithoutANewPage(t *testing.T) {
 	parent := znode.MustPath("/web")
 	for want, end := range map[int]func(*registry){
@@ -342,12 +342,13 @@ func TestPollsOfASharedPageEndWithoutANewPage(t *testing.T) {
 			poll := r.list("bob", "&wait=1m", r.list("bob", "", "").tag())
 			end(r)
 			if !poll.isDone() || poll.Code != want {
-				t.Errorf("the poll has %v, want %d", poll, want)
+				t.Errorf("the poll's response is %v, want it to have ended with status %d", poll, want)
 			}
 		})
 	}
 }
 
+// When a backup is restored, long polls that share one page of children return the restored listing.
 func TestARestoreWakesThePollsOfASharedPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRegistry(t)
@@ -461,6 +462,8 @@ func (l *slowLink) Write(b []byte) (int, error) {
 	return l.ResponseRecorder.Write(b)
 }
 
+// A client that reads 1,000 bytes a second receives at least 200 KB of children, from a listing or a long poll. Each
+// write has a deadline that the client can meet and that is at most DefaultAnswerTimeout away.
 func TestALargePageOfChildrenIsDeliveredOverASlowLink(t *testing.T) {
 	for _, query := range []string{"", "&limit=200", "&limit=200&wait=5m"} {
 		synctest.Test(t, func(t *testing.T) {

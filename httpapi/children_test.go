@@ -81,7 +81,8 @@ func TestPollOfChildrenWithDataEndsOnlyWhenItsPageChanges(t *testing.T) {
 	}
 }
 
-// The two children were created by the same transaction, so their zxids alone cannot distinguish the listings.
+// ACL changes hide one child from the caller and reveal another, so a request with the old ETag gets 200. The two
+// children were created by the same transaction, so their zxids alone cannot distinguish the listings.
 func TestListingETagChangesWhenOneChildIsHiddenAndAnotherRevealed(t *testing.T) {
 	s := startService(t)
 	condition := s.ifChanged(listInstances)
@@ -90,6 +91,9 @@ func TestListingETagChangesWhenOneChildIsHiddenAndAnotherRevealed(t *testing.T) 
 	s.do(listInstances + condition).is(200)
 }
 
+// A listing of children with include=data has its own ETag for If-Match, If-None-Match and long polls, unless it also
+// includes the stat. A poll with the ETag of another kind of listing gets 400. A waiting poll ends when its parent is
+// created (200), is deleted (404) or becomes unreadable (403). The listing can also be read at a past zxid.
 func TestAListingWithDataSupportsConditionalRequestsAndPolls(t *testing.T) {
 	s := startService(t)
 	tag := s.do(listInstances).header.Get("ETag")
@@ -165,6 +169,8 @@ func pollLaggingMember(t *testing.T, login string) {
 	}
 }
 
+// A listing of 9,000 children with their data is sent without a Content-Length. It still has an ETag, which changes
+// when the last child is written.
 func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient()
@@ -182,8 +188,8 @@ func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
 	s.do(listInstances+condition).is(200).has("Content-Length", "")
 }
 
-// With the ETag of a listing of names, the request waits for a new child. With the ETag of a listing with data, it
-// waits for a change to the data.
+// A request for children with include=data and the header Prefer: wait accepts two kinds of ETag. With that of a
+// listing of names, it waits for a new child. With that of a listing with data, it waits for a change to the data.
 func TestAListingWithDataAcceptsPreferWaitWithEitherKindOfETag(t *testing.T) {
 	s := startService(t)
 	const prefer = "\nPrefer: wait=60\nIf-None-Match: "

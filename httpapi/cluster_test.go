@@ -12,6 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
+// GET /v1/cluster?verbose reports the details of the local member, of an unreachable one and of a lagging one. Lag is
+// measured from the highest zxid of any member, so the local member can lag too.
 func TestVerboseClusterStatusReportsEachMember(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nfour").is(201)
@@ -83,6 +85,8 @@ func TestAddAndRemoveMembersAndTransferLeadership(t *testing.T) {
 	}
 }
 
+// When adding or removing a member, transferring leadership or upgrading the cluster fails, the response has the
+// status, code and detail for that error. It has Retry-After exactly if the error is retryable.
 func TestRejectedMembershipChangeReportsTheReason(t *testing.T) {
 	requests := []string{
 		"POST /v1/cluster/members\n" + asJSON + `{"id":"n2","raft_addr":"n2:7071","url":"http://n2:7070"}`,

@@ -33,7 +33,8 @@ const (
 
 func (s *server) documentTag() string { return s.do(getApp).is(200).header.Get("ETag") }
 
-// GET returns a subtree as one JSON or YAML document, without its ephemerals, and can read a past zxid.
+// GET returns a subtree as one JSON or YAML document, also at a past zxid. Ephemerals affect neither the document nor
+// its ETag. If a znode's data is not UTF-8, a read as JSON gets 400 with the advice to use YAML.
 func TestDocumentIsReadWhole(t *testing.T) {
 	s := startWithHistory(t)
 	s.do(getApp).fails(404, wire.NoNode)
@@ -88,7 +89,7 @@ func TestRejectedDocumentWritesExplainTheErrorAndChangeNothing(t *testing.T) {
 		{"\n\n" + flatDocument(znode.MaxDocumentZnodes, 0), 413, "holt apply"},
 	} {
 		if p := read[wire.Problem](s.do(putApp + tt.request).is(tt.status)); !strings.Contains(p.Detail, tt.detail) {
-			t.Errorf("%.60q: got %q, want it to mention %q", tt.request, p.Detail, tt.detail)
+			t.Errorf("the document write %.60q returned the detail %q, want it to mention %q", tt.request, p.Detail, tt.detail)
 		}
 	}
 	if s.bytes() != before {
@@ -126,6 +127,8 @@ func flatDocument(keys, value int) string {
 	return "{" + strings.Join(fields, ",") + "}"
 }
 
+// Once a subtree has more than MaxDocumentZnodes znodes, reading it as a document, writing to it and checking its
+// document ETag in a transaction all get 413.
 func TestSubtreeAboveTheDocumentLimitIsRejected(t *testing.T) {
 	tier.Slow(t)
 	s := startWithHistory(t)
@@ -244,7 +247,7 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	s.do(putApp+"?dry_run=true\n\na: 2").is(200).has("ETag", "")
 	s.do(putApp + "\n\na: 2").is(200)
 	if got := read[wire.DocumentWritten](s.do(putApp + basic("ann") + "\n\nsecret: {.: x, deep: x}")); len(got.Warnings) != 1 {
-		t.Errorf("got the warnings %q, want one about the open znode", got.Warnings)
+		t.Errorf("creating a key below the hidden one returned the warnings %q, want one about the open znode", got.Warnings)
 	}
 }
 
@@ -398,6 +401,8 @@ func BenchmarkDocument(b *testing.B) {
 	}
 }
 
+// The acl parameter of a document write applies only to new keys. The response has a warning if the write changes an
+// existing key with an open ACL, and none if it creates a key.
 func TestADocumentWriteWarnsThatExistingKeysKeepTheirOpenACL(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\nold: x").is(200)

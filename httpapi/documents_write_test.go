@@ -17,6 +17,9 @@ func patchApp(options, base, document string) string {
 	return "PATCH /v1/documents/app" + options + "\nContent-Type: application/json\n\n" + `{"base":` + base + `,"document":` + document + "}"
 }
 
+// The types of a document's values, such as the string "1234", are preserved by an export and import, a read at a past
+// zxid, a revert and an undo. An op of a transaction keeps a value's type unless it has a type field. An unknown type,
+// or a type on a delete, gets 400.
 func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 	const document = `{"empty":{},"flags":{"beta":true},"none":null,"pin":"1234","ratio":3.0}` + "\n"
 	s := startWithHistory(t)
@@ -34,7 +37,7 @@ func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 		s.do(getApp).wantBody(document)
 	}
 	if again := read[wire.DocumentWritten](s.do(putApp + "\n\n" + document)); again.Transaction != 0 {
-		t.Errorf("a write without changes offers to undo the transaction %d", again.Transaction)
+		t.Errorf("a write without changes returned the transaction %d, want 0", again.Transaction)
 	}
 
 	const txn = "POST /v1/txn\nContent-Type: application/json\n\n"
@@ -45,6 +48,8 @@ func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 	s.do(txn+`{"ops":[{"op":"delete","path":"/app/pin","type":"null"}]}`).fails(400, wire.BadArguments)
 }
 
+// Listings of children and of the history report the type of each document value only with include=type. An erased
+// version has no type, and a repeated or unsupported include value gets 400.
 func TestChildrenAndHistoryIncludeTypesOnlyOnRequest(t *testing.T) {
 	s := startWithHistory(t)
 	first := read[wire.DocumentWritten](s.do(putApp + "?values=typed\n\n" + `{"a":"1234","b":1234,"c":null,"d":{},"e":[1],"f":true}`))
@@ -103,8 +108,9 @@ func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
 	s.do(fmt.Sprint("POST /v1/revert/app?recursive=true&transaction=", pruned.Transaction)).is(200)
 }
 
-// A bare pruning PUT to /v1/documents/ may result from an empty shell variable, so it is rejected if it would delete a
-// key. It is accepted without the trailing slash, or with an idempotency key or a YAML content type.
+// PUT /v1/documents/?prune=true gets 400 if it would delete a key, because the empty name after the slash may come from
+// an unset shell variable. The same write is accepted without the trailing slash, with an idempotency key, or with a
+// YAML content type.
 func TestAnEmptyNameDoesNotPruneTheTree(t *testing.T) {
 	s := start(t)
 	const slash = "PUT /v1/documents/?prune=true"
@@ -140,7 +146,7 @@ func TestARenameWarnsOfLostProtection(t *testing.T) {
 	} {
 		got := s.do(putApp + "?prune=true&dry_run=true" + tt.query + basic("ann") + "\n\n" + tt.document).is(200).body
 		if strings.Contains(got, "loses that protection") != tt.want {
-			t.Errorf("%s%s: got %s, want a warning: %t", tt.document, tt.query, got, tt.want)
+			t.Errorf("the dry run of %s%s returned %s, want a warning: %t", tt.document, tt.query, got, tt.want)
 		}
 	}
 }
@@ -174,6 +180,9 @@ func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	s.do(getApp).wantBody(`{"a":3,"b":9}` + "\n")
 }
 
+// A dry run of a PATCH or PUT that would change an unreadable key gets 403, whether or not the caller guesses its
+// value. A dry run for another key reports only that key, and a patch that leaves the unreadable key unchanged succeeds
+// even with a wrong guess.
 func TestPatchAndDryRunRevealNoUnreadableValue(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do(patchApp("", "{}", `{"a":1,"b":1}`)).is(200)

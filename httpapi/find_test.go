@@ -28,6 +28,8 @@ func (a testResponse) found() (paths []string, end wire.FindEnd) {
 	return paths, read[wire.FindEnd](testResponse{t: a.t, body: lines[len(lines)-1]})
 }
 
+// GET /v1/find searches the names and data in a subtree without regard to case, or only one of the two with the
+// parameter in. A match in the data has an excerpt. A path with a trailing slash gets 400.
 func TestFindMatchesNamesAndData(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)
@@ -66,7 +68,7 @@ func TestFindPagesAddUpToTheFullResult(t *testing.T) {
 	createChildren(s, 2500, 10)
 	all, end := s.do("GET /v1/find?text=1&in=name&limit=10000").found()
 	if end.Looked < 2500 || end.Next != "" || len(all) < 1000 {
-		t.Fatalf("found %d with the end line %+v, want at least 1000 of 2500 and no next page", len(all), end)
+		t.Fatalf("the search found %d znodes with the end line %+v, want at least 1000 of 2500 and no next page", len(all), end)
 	}
 	var paged []string
 	for next, pages := "", 0; pages == 0 || next != "" && pages < 100; pages++ {
@@ -110,8 +112,8 @@ func TestFindSkipsUnreadableSubtrees(t *testing.T) {
 	s.do("GET /v1/find/a/shut?text=x").fails(403, wire.NoAuth)
 }
 
-// A search whose response is not read counts against the limit until the client disconnects. A shutdown aborts it without
-// the end line.
+// A search whose response is not read counts against the limit on concurrent searches until its client disconnects. A
+// shutdown aborts such a search, and the response then lacks its final summary line.
 func TestFindEndsOnDisconnectOrShutdown(t *testing.T) {
 	tier.Slow(t)
 	s := start(t)

@@ -45,7 +45,7 @@ func TestSearchIgnoresCaseBeyondASCII(t *testing.T) {
 	} {
 		n := newNeedle(tt.text)
 		if got := n.in(tt.s); got != tt.want {
-			t.Errorf("%q in %q: got %d, want %d", tt.text, tt.s, got, tt.want)
+			t.Errorf("searching for %q in %q returned %d, want %d", tt.text, tt.s, got, tt.want)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestTheTestEventReaderParsesSSEFields(t *testing.T) {
 	want := []sseEvent{{"message", "a\nb", "7", false}, {"x", "", "8", true}}
 	for _, w := range want {
 		if got, err := e.next(); err != nil || got != w {
-			t.Errorf("got %+v (%v), want %+v", got, err, w)
+			t.Errorf("next() = %+v, %v, want %+v", got, err, w)
 		}
 	}
 	if got, err := e.next(); !errors.Is(err, io.EOF) || e.id != "8" {

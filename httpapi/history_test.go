@@ -46,7 +46,7 @@ func (s *server) changes(target string) string {
 func (s *server) wantChanges(target, want string) {
 	s.t.Helper()
 	if got := s.changes(target); got != want {
-		s.t.Errorf("%s:\n got %s\nwant %s", target, got, want)
+		s.t.Errorf("the changes from GET /v1/history%s:\n got %s\nwant %s", target, got, want)
 	}
 }
 
@@ -135,6 +135,8 @@ func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
 	}
 }
 
+// Reads with at=ZXID or at=TIME return the state at that moment. A malformed or future moment, an ephemeral znode or a
+// long poll gets 400. Once the history has evicted the moment, reads get 410 with the oldest readable one.
 func TestReadsWithAtReturnThePastStateUntilItExpires(t *testing.T) {
 	s := startWithHistory(t)
 	s.SetTime(1000)
@@ -269,6 +271,9 @@ func (s *server) applyOps(ops ...znode.Op) {
 	}
 }
 
+// A recursive revert restores the data, ACLs, modes and TTLs of a subtree's persistent znodes in one transaction. A dry
+// run lists the changes without applying them, and a second revert changes nothing. The next sequential name follows
+// the restored one.
 func TestRevertRestoresASubtreeInOneTransaction(t *testing.T) {
 	s, ann := startWithHistory(t), basic("ann")
 	s.do("PUT /v1/znodes/app/secret?parents=true&acl=auth::cdrwa" + ann + "\n\nold").is(201)
@@ -302,6 +307,9 @@ func TestRevertRestoresASubtreeInOneTransaction(t *testing.T) {
 	}
 }
 
+// A revert fails and leaves the state unchanged if a znode or its parent is missing, an ephemeral is in the way, a
+// permission is missing, unchanged_since does not hold or a parameter is invalid. With RequirePrecondition, a revert
+// without unchanged_since gets 428.
 func TestARevertThatCannotSucceedWritesNothing(t *testing.T) {
 	s := startWithHistory(t)
 	s.do("PUT /v1/znodes/gone/child?parents=true").is(201)
@@ -341,6 +349,8 @@ func (p *interceptedProposer) ProposeAllUntil(ctx context.Context, txns []znode.
 	return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
 }
 
+// A revert of 3,000 znodes takes several transactions. If a concurrent write or a shutdown fails the second one, the
+// error reports how many ops were applied, and the concurrent write is kept. Repeating the revert restores the rest.
 func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 	proposer := &interceptedProposer{}
 	s := startWithHistory(t, func(c *apitest.Config) { proposer.Proposer, c.Proposer = c.Proposer, proposer })
@@ -390,7 +400,7 @@ func (s *server) wantRevert(target, want string) {
 	s.t.Helper()
 	done := read[wire.Reverted](s.do("POST /v1/revert" + target).is(200))
 	if got := fmt.Sprint(done.Changes, done.Skipped); got != want {
-		s.t.Errorf("%s:\n got %s\nwant %s", target, got, want)
+		s.t.Errorf("the changes and skipped znodes of POST /v1/revert%s:\n got %s\nwant %s", target, got, want)
 	}
 }
 
@@ -419,7 +429,7 @@ func TestUndoAcceptsARecreatedParent(t *testing.T) {
 	s.wantRevert("/a?transaction=3&recursive=true", "[{set /a} {create /a/q/0000000003}] []")
 	s.wantRevert("/a?transaction=3&recursive=true", "[] []")
 	if next := read[wire.Written](s.do("POST /v1/znodes/a/q/n?mode=persistent_sequential").is(201)).Path; next <= "/a/q/n0000000003" {
-		t.Errorf("the next item is %s, which does not follow the restored one", next)
+		t.Errorf("the next sequential name is %s, want one after /a/q/n0000000003", next)
 	}
 }
 
@@ -439,6 +449,8 @@ func TestUndoKeepsOtherWrites(t *testing.T) {
 	s.do("GET /v1/znodes/a/old/x").wantBody("2")
 }
 
+// Undoing a transaction fails and changes nothing if a later write has changed one of the same znodes, or has deleted
+// the parent of a znode that the undo would restore.
 func TestUndoWritesNothingAfterAConflict(t *testing.T) {
 	for later, want := range map[string]wire.Code{
 		"/set=3": wire.BadVersion, "/set=1": wire.BadVersion, "/set": wire.BadVersion, "/added=3": wire.BadVersion,
@@ -472,6 +484,7 @@ func TestUndoRejectsAWrongTransaction(t *testing.T) {
 	}
 }
 
+// A transaction that created 2,000 znodes is undone in a single transaction.
 func TestALargeUndoIsAtomic(t *testing.T) {
 	s := startWithHistory(t)
 	var writes strings.Builder
@@ -480,10 +493,13 @@ func TestALargeUndoIsAtomic(t *testing.T) {
 	}
 	s.commitWrites(writes.String())
 	if done := read[wire.Reverted](s.do("POST /v1/revert?transaction=1&recursive=true").is(200)); done.Deleted != 2000 || done.Zxid != 2 {
-		t.Errorf("deleted %d znodes up to zxid %d, want 2000 at zxid 2", done.Deleted, done.Zxid)
+		t.Errorf("the undo deleted %d znodes up to zxid %d, want 2000 at zxid 2", done.Deleted, done.Zxid)
 	}
 }
 
+// An anonymous caller can undo a write outside a protected subtree. It gets 403 for undoing a write inside the subtree,
+// or the later change that opened its ACL. The first denial names the root of the subtree and not the hidden znode. The
+// subtree's owner may undo changes there.
 func TestUndoNeedsPermissionsOnlyWhereTheTransactionWrote(t *testing.T) {
 	s, ann := startWithHistory(t), basic("ann")
 	s.commitWrites("/open=1 /closed=1 /closed/" + secretMarker + "=1")
@@ -500,7 +516,8 @@ func TestUndoNeedsPermissionsOnlyWhereTheTransactionWrote(t *testing.T) {
 	s.do("POST /v1/revert/closed?transaction=7").fails(403, wire.NoAuth)
 }
 
-// A revert that needs evicted or erased versions fails. With partial=true, it skips and lists the affected znodes.
+// A revert or undo that needs evicted or erased versions gets 410. With partial=true, it restores the rest and lists
+// the affected znodes as skipped. An erased parent of a restored znode is created with empty data.
 func TestRevertsWithGapsInTheHistory(t *testing.T) {
 	s := startWithHistory(t)
 	s.commitWrites("/busy=1 /key=1 /q= /q/lost= /q/reused=1 /q/kept=1 /dir=secret /dir/leaf=1 /erased=secret")
@@ -514,7 +531,7 @@ func TestRevertsWithGapsInTheHistory(t *testing.T) {
 
 	for _, target := range []string{"?to=1", "/busy?transaction=3", "/q?transaction=3", "/erased?transaction=4"} {
 		if p := s.do("POST /v1/revert"+target+"&recursive=true").fails(410, wire.HistoryExpired); !strings.Contains(p.Detail, "--partial") {
-			t.Errorf("%s: got %q, want the offer of a partial revert", target, p.Detail)
+			t.Errorf("reverting %s returned the detail %q, want it to suggest --partial", target, p.Detail)
 		}
 	}
 	const gaps = " [{/busy unknown_version} {/q unknown_children}]"

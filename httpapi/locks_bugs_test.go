@@ -48,7 +48,7 @@ func TestFencingTokenGrowsAfterTheLockIsRecreated(t *testing.T) {
 	s.do("DELETE /v1/locks/a" + as(o)).is(204)
 	s.do("DELETE /v1/znodes/a").is(204)
 	if again := s.lock(o, "a"); again.Path != first.Path || again.FencingToken <= first.FencingToken {
-		t.Errorf("got %+v and then %+v, want the same path with a higher token", first, again)
+		t.Errorf("the grant is %+v before the lock was recreated and %+v after, want the same path with a higher token", first, again)
 	}
 }
 

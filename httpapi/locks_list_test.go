@@ -97,6 +97,8 @@ func TestTheLockListFollowsTheRulesOfEachRecipe(t *testing.T) {
 	}
 }
 
+// GET /v1/locks?all=true lists the same locks in path order at any page size, and filters them by subtree or by text. A
+// missing or invalid parameter gets 400.
 func TestTheLockListIsPagedAndFiltered(t *testing.T) {
 	s := start(t)
 	sessions := []wire.SessionOpened{s.open(), s.open(), s.open()}
@@ -134,6 +136,8 @@ func TestALockListLimitsTheEntriesOfALockButCountsThemAll(t *testing.T) {
 	}
 }
 
+// A page of the lock list ends at about 1 MiB, before its requested number of locks, and the next page has the rest.
+// The list omits a holder's data of 257 bytes.
 func TestAPageOfLocksEndsAtItsSizeLimit(t *testing.T) {
 	const locks = 700
 	f := newLockFixture(t, 1, "")

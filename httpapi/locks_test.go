@@ -120,7 +120,8 @@ func TestSharedLocksRespectQueueOrderAndLimit(t *testing.T) {
 	}
 }
 
-// The rejected request leaves no entry in the queue.
+// A lock request gets 409 if its limit differs from that of the existing shared holder, or if its session already holds
+// the lock in another mode. The rejected request leaves no entry in the queue.
 func TestLockRequestWithAConflictingModeOrLimitIsRejected(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
@@ -140,7 +141,8 @@ func TestLockRequestWithAConflictingModeOrLimitIsRejected(t *testing.T) {
 	}
 }
 
-// A sequential child, such as Curator creates, is a queue entry. A child without a sequence number is ignored.
+// An ephemeral sequential child of a lock, such as Curator creates, counts as a queue entry: a later lock request waits
+// until it is deleted. An ordinary persistent child is ignored.
 func TestPlainSequentialZnodesJoinTheLockQueue(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
@@ -221,6 +223,8 @@ func TestLocksRequireANewEnoughClusterVersion(t *testing.T) {
 	s.do("POST /v1/locks/a"+as(o)).fails(503, wire.Behind)
 }
 
+// GET /v1/locks/{path} describes the holder, and a long poll of it returns when a waiter joins. The limit parameter
+// shortens the list of entries but not their total.
 func TestLockStatusCanBeReadPolledAndLimited(t *testing.T) {
 	tier.Race(t)
 	s := start(t)

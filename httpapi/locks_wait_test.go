@@ -51,7 +51,7 @@ func TestReleaseWakesOneOfAThousandWaiters(t *testing.T) {
 		w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader, Sessions: command.ErrNoLeader})
 		for i := range 20 {
 			if got := <-responses; len(responses) > 0 || !strings.Contains(got, fmt.Sprintf(`"path":"/a/%d@s1-lock-`, i)) || !strings.Contains(got, `"held":true`) {
-				t.Fatalf("want only a grant to holder %d, got %d other responses and %s", i, len(responses), got)
+				t.Fatalf("the next response is %s, with %d others pending, want only a grant to holder %d", got, len(responses), i)
 			}
 			res := w.sendRequest(t.Context(), fmt.Sprintf("DELETE /v1/locks/a?holder=%d", i), "Holt-Session: "+session)
 			_ = res.Body.Close()
@@ -103,7 +103,7 @@ func TestGrantAfterALongWaitReportsTheRemainingSessionTime(t *testing.T) {
 	}
 }
 
-// The release works even if the member's local state lacks the entry or still has an earlier one.
+// A member releases a lock even if its stale local state lacks the session's queue entry or still has an earlier one.
 func TestLaggingMemberReleasesALock(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -145,7 +145,7 @@ func TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries(t *testing.T) {
 			res := w.sendRequest(t.Context(), "POST /v1/locks/a?wait=1m"+c.query, append(c.header, "Holt-Session: "+waiter)...)
 			defer res.Body.Close()
 			if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), `"expires_in_ms":3000,`) || w.Renewed() != c.renewals {
-				t.Errorf("%+v: got %s after %d renewals, want expires_in_ms 3000 after %d", c, body, w.Renewed(), c.renewals)
+				t.Errorf("%+v: the grant is %s after %d renewals, want expires_in_ms 3000 after %d", c, body, w.Renewed(), c.renewals)
 			}
 		})
 	}

@@ -48,6 +48,9 @@ func TestOnlyListedUsersCanLogIn(t *testing.T) {
 	s.do("GET /v1/whoami" + basicAuth("ann", "new")).is(200)
 }
 
+// With RequireLogin, anonymous requests for the API, the metrics and the OpenAPI spec get 401, but those for the health
+// checks and the web UI do not. A listed user and a cluster member can log in. Without a users file, an ordinary user's
+// password gets 401.
 func TestRequireLoginExemptsOnlyHealthChecksAndTheWebUI(t *testing.T) {
 	all := &fakeUsers{of: map[string]string{"ann": "ann"}}
 	s := start(t, func(c *apitest.Config) {

@@ -25,6 +25,8 @@ func manualRows(t *testing.T, page, heading string) [][]string {
 	return tour.Rows(t, string(text), heading)
 }
 
+// The table of errors in docs/http.md has a row for every error code, and agrees with the code on its HTTP status and
+// on whether it is retryable.
 func TestManualHasTheStatusOfEveryError(t *testing.T) {
 	kinds := maps.Clone(problemKinds)
 	for _, row := range manualRows(t, "http.md", "| code | status | meaning and remedy |") {

@@ -7,8 +7,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// Every enum of a body that can gain values is a named schema with x-extensible-enum. Generated clients reject an
-// unknown value of an inline enum.
+// Every enum in the schemas of openapi.yaml is a named schema with x-extensible-enum, except for a fixed list of enums
+// that never gain a value in a response. Generated clients reject an unknown value of an inline enum.
 func TestEnumsOfResponsesAreExtensible(t *testing.T) {
 	// These appear only in requests, select one of several schemas, or cannot gain a value that old clients could use.
 	closed := map[string]bool{"CreateMode": true, "Op.op": true, "Op.type": true, "TxnResult.op": true, "ExistsWatchSet.mode": true, "Encoding": true}

@@ -169,6 +169,8 @@ func TestSpecGivesGeneratorsUsableTypes(t *testing.T) {
 	})
 }
 
+// The router and openapi.yaml have the same operations, with the same query parameters and precondition headers. No
+// optional parameter has an example, because OpenAPI viewers would send it.
 func TestRoutesAndSpecListTheSameOperationsAndParameters(t *testing.T) {
 	a, err := New(testConfig())
 	if err != nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
+// No response schema in openapi.yaml forbids additional properties. Real responses still validate against these open
+// schemas, including those that must match exactly one alternative of a oneOf.
 func TestResponseSchemasAllowNewFields(t *testing.T) {
 	doc, err := loadDocument()
 	if err != nil {

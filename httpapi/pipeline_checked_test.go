@@ -75,8 +75,9 @@ func TestCheckedPipelineDetectsMissingBytes(t *testing.T) {
 	}
 }
 
-// A short request with a Content-Length is read completely before any line is applied. It therefore works through Go's
-// ReverseProxy, which discards the unread body when the response begins.
+// A pipeline request with a Content-Length of at most MaxPipelineWholeBytes is read completely before any line is
+// applied. It therefore works through Go's ReverseProxy, which discards the unread body when the response begins. If
+// its body is truncated, it gets 400 and no line is applied.
 func TestPipelineOfKnownLengthIsReadWhole(t *testing.T) {
 	tier.Race(t)
 	const lines = 4000

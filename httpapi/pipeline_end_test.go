@@ -30,7 +30,8 @@ func (l line) isEnd(t *testing.T, answered uint64, code wire.Code) {
 	}
 }
 
-// The line reports outcome_unknown, later lines are not applied, and a retry with the same key is replayed.
+// If the outcome of a line's write is unknown, that line reports outcome_unknown and the pipeline ends without applying
+// later lines. A retry of the line with its idempotency key is replayed as a success.
 func TestPipelineEndsAtAnUnknownOutcome(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
@@ -65,8 +66,8 @@ func TestPipelineEndsAtAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// Transient errors are retried for WriteWait, and others are not retried. The lines then report the error, and the pipeline
-// ends.
+// When proposals keep failing, the affected lines report the error, nothing is applied, and the pipeline ends. Only
+// transient errors (no leader, throttled) are retried first.
 func TestPipelineEndsWhenProposalsFail(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -164,7 +165,8 @@ func TestPipelineEndsWithTheServer(t *testing.T) {
 	}
 }
 
-// The pipeline counts as a stream until the batch in flight is applied, and then frees its slot.
+// When the client disconnects while a batch of lines is being proposed, the batch is still applied. The pipeline counts
+// against MaxStreams until then, and frees its slot afterwards.
 func TestPipelineFinishesItsBatchAfterADisconnect(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
@@ -223,7 +225,8 @@ func TestPipelineTimesOutWhenIdleOrInAPartialLine(t *testing.T) {
 	}
 }
 
-// The read deadlines do not run while the server has paused reading.
+// A pipeline does not time out while the server has stopped reading it because a proposal is slow, even if that takes
+// longer than PipelineIdle and BodyTimeout. Every line succeeds afterwards.
 func TestPipelineThatWaitsForTheServerIsNotIdle(t *testing.T) {
 	tier.Slow(t)
 	for _, protocol := range protocols {
@@ -278,7 +281,7 @@ func TestPipelineDoesNotApplyTheLastLineOfATruncatedRequest(t *testing.T) {
 		lines = append(lines, parsed(t, text))
 	}
 	if len(lines) != 2 || lines[0].Code != "ok" || a.status != 200 {
-		t.Fatalf("got %d %s, want 200 with one ok and the end line", a.status, a.body)
+		t.Fatalf("the truncated pipeline returned %d %s, want 200 with one ok and the end line", a.status, a.body)
 	}
 	lines[1].isEnd(t, 1, wire.BadArguments)
 	if a := s.do("GET /v1/znodes/a"); a.body != "1" {
@@ -318,7 +321,7 @@ func TestPipelineAppliesBackpressure(t *testing.T) {
 	last := parsed(t, lines[len(lines)-1])
 	last.isEnd(t, uint64(len(lines)-1), wire.BadArguments)
 	if len(lines) < 1000 || !strings.HasPrefix(lines[999], `{"line":1000,"id":7,`) {
-		t.Errorf("got %d lines, with %s in place of the result of line 1000", len(lines), lines[min(999, len(lines)-1)])
+		t.Errorf("the response has %d lines, and line 1000 or the last is %s, want the result of line 1000 with ID 7", len(lines), lines[min(999, len(lines)-1)])
 	}
 }
 

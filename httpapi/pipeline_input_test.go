@@ -133,7 +133,8 @@ func (l *line) isCut(t *testing.T, number uint64) {
 	}
 }
 
-// The end line arrives even if the client has sent more lines and keeps the request open.
+// A line that ends inside a JSON value gets bad_arguments and ends the pipeline, even if the client has sent more lines
+// and keeps the request open. The later lines are not applied.
 func TestOpenPipelineReportsAnIncompleteJSONValue(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {

@@ -77,7 +77,7 @@ func TestLineReaderInPieces(t *testing.T) {
 		in := &lineReader{r: pieces, limit: 3 * lineBufferBytes, skip: 1, before: func() {}}
 		for i := range want {
 			if line, err := in.next(); err != nil || string(line) != want[i] {
-				t.Fatalf("line %d of %d bytes reads as %d bytes, %v", i+1, len(want[i]), len(line), err)
+				t.Fatalf("next() for line %d = %d bytes, %v, want the %d bytes that were written", i+1, len(line), err, len(want[i]))
 			}
 		}
 		if _, err := in.next(); err != io.EOF {

@@ -13,6 +13,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A pipeline sends its response headers and the result of each line while the request is still open. It accepts an
+// empty line, a line that arrives in two parts, CRLF, and a last line without a line break.
 func TestPipelineRespondsBeforeTheRequestEnds(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
@@ -108,7 +110,7 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 				t.Fatal(err)
 			}
 			if all := fmt.Sprintf(`{"line":%d,"zxid":%d,"code":"ok","result":%s}`, i+1, done.Zxid, done.Results[0]); got.raw != all {
-				t.Errorf("%s:\n got %s\nwant %s", op, got.raw, all)
+				t.Errorf("the pipeline's result for %s:\n got %s\nwant %s", op, got.raw, all)
 			}
 			continue
 		}
@@ -119,7 +121,7 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 		refused.Detail = strings.TrimPrefix(refused.Detail, "op 0: ")
 		if got.Code != refused.Code || got.Status != refused.Status || got.Zxid != refused.Zxid || got.Detail != refused.Detail || got.Path != refused.Path ||
 			or(got.Limit, -1) != or(refused.Limit, -1) || or(got.CurrentVersion, -1) != or(refused.CurrentVersion, -1) {
-			t.Errorf("%s:\n got %s\nwant %s", op, got.raw, want.body)
+			t.Errorf("the pipeline's error for %s:\n got %s\nwant %s", op, got.raw, want.body)
 		}
 		if got.Failed != nil || got.Results != nil {
 			t.Errorf("a single op returned %s, want neither failed nor results", got.raw)
@@ -127,7 +129,8 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 	}
 }
 
-// A failed transaction is rolled back, and reports the index of the failed op and a code for each op.
+// If a transaction in a pipeline line fails, it is rolled back, and its result has the index of the failed op and a
+// code for each op.
 func TestPipelineTransactionRefused(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -142,6 +145,9 @@ func TestPipelineTransactionRefused(t *testing.T) {
 	}
 }
 
+// When a pipeline is sent twice, lines with an idempotency key return their first results, marked as replayed, and a
+// line without a key is applied again. The keys are shared with other routes, and a different op with a used key gets
+// 422.
 func TestPipelineReplaysLinesWithIdempotencyKeys(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -201,7 +207,8 @@ func TestPipelineLinesBelongToTheRequestsSession(t *testing.T) {
 	}
 }
 
-// The whole pipeline is rejected if a header is invalid or unsupported, or if the member does not reach Holt-Zxid in time.
+// A pipeline accepts the content types application/x-ndjson and application/jsonl. The whole request gets 400 if a
+// header is invalid or unsupported, and 503 if the member does not reach Holt-Zxid in time.
 func TestPipelineHeaders(t *testing.T) {
 	tier.Race(t)
 	s := start(t, func(c *apitest.Config) { c.ZxidWait = 1 })

@@ -81,7 +81,8 @@ func TestAPolicyHidesWhichZnodesExist(t *testing.T) {
 	}
 }
 
-// The source is a policy or an ACL. GET /v1/whoami?path= reports the permissions from each, and their intersection.
+// A 403 names the user, the missing permission, and the policy or ACL that denied it. GET /v1/whoami?path= reports the
+// permissions that the policy grants, those that the ACL grants, and their intersection.
 func TestADenialNamesTheCallerThePermissionAndItsSource(t *testing.T) {
 	s, _ := policyVault(t)
 	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + basic("ann")).is(201)
@@ -254,6 +255,8 @@ func TestDenialOfASuperuserOperationNamesTheSettingAndTheGroup(t *testing.T) {
 	}
 }
 
+// A sequential create gets 403 if a policy on the generated name denies it. An import gets 403 under a read-only
+// policy, whether it replaces a znode or creates one.
 func TestPolicyAppliesToSequentialNamesAndImports(t *testing.T) {
 	s := start(t, withSuperuser)
 	s.do("PUT /v1/znodes/q").is(201)
@@ -323,6 +326,7 @@ func TestARestoreThatWouldDropAnotherClustersPoliciesNeedsAnExplicitChoice(t *te
 	s.do("PUT /v1/snapshot?replace=true" + backup).is(200) // The cluster now has all of the backup's policies.
 }
 
+// If an unreadable child lies between two pages of a listing, exactly one of the pages counts it in left_out.
 func TestPagesOfChildrenCountEachOmittedChildOnce(t *testing.T) {
 	s := start(t, withSuperuser)
 	for _, name := range []string{"a", "b", "c"} {

@@ -45,6 +45,8 @@ func (s *server) lag() {
 	s.Fail(apitest.Faults{Old: state})
 }
 
+// A worker claims a queue item, keeps it beyond the TTL by renewing, and returns it with a delay and a reason, which is
+// truncated. After the delay, the item is claimed as attempt 2. Finishing it deletes it with its descendants.
 func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do(claimJob).is(204)
@@ -76,7 +78,8 @@ func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	s.do("GET /v1/znodes" + added.Path).is(404)
 }
 
-// The requests get 404 while the item is unclaimed, and 412 after another worker has claimed it.
+// After a claim on a queue item has expired, requests with its fencing token get 404 while the item is unclaimed, and
+// 412 after another worker has claimed it.
 func TestAnExpiredClaimCannotBeRenewedReturnedOrFinished(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)
@@ -110,8 +113,9 @@ func TestInvalidQueueRequestsChangeNothing(t *testing.T) {
 	}
 }
 
-// A claim that is repeated with its idempotency key gets the same item, or the same empty response, although the queue
-// has changed. It gets 404 after the item was returned, and 422 with another label.
+// A claim request that is repeated with its idempotency key gets the same item, or the same 204 for an empty queue,
+// although the queue has changed. It gets 422 if its body (the worker's label) differs, and 404 after the item was
+// returned to the queue.
 func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	s := start(t)
 	s.do(claimJob + "\nIdempotency-Key: early").is(204)
@@ -120,11 +124,11 @@ func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	s.claim("")
 	const keyed = "\nIdempotency-Key: k"
 	first := s.claim(keyed)
-	for _, status := range []int{200, 204} { // The repeat is planned with another item, and then with none.
+	for _, status := range []int{200, 204} { // Another item is ready during the first repeat, and none during the second.
 		again := s.claim(keyed)
 		again.ExpiresInMs = first.ExpiresInMs
 		if again != first {
-			t.Errorf("the repeat got %+v, want %+v", again, first)
+			t.Errorf("the repeated claim returned %+v, want %+v", again, first)
 		}
 		s.do(claimJob).is(status)
 	}
@@ -134,16 +138,18 @@ func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	s.claim("")
 }
 
-// The audit record of a replayed claim has the original zxid and names the originally claimed item. After that item was
-// returned, the record names no path.
+// A request to claim a queue item is repeated three times with its idempotency key, and each repeat is audited as a
+// replay with the result "ok" and the zxid of the first claim. While that claim exists, the record's path is its znode,
+// ITEM/taken, whether or not another item is ready. After the worker has returned the item to the queue, the repeat
+// gets 404 and its record has no path.
 func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
 	s := startAudited(t)
 	s.addJobs(2)
 	const keyed = "\nIdempotency-Key: k"
 	first := s.claim(keyed)
-	s.claim(keyed) // The repeat is planned with another item, and then with none.
+	s.claim(keyed) // The second item is ready during this repeat.
 	s.claim("")
-	s.claim(keyed)
+	s.claim(keyed) // No item is ready during this one.
 	s.do("DELETE /v1/claims" + claimTarget(first)).is(204)
 	s.do(claimJob + keyed).is(404)
 	for _, want := range [][]string{{first.Path + "/taken"}, {first.Path + "/taken"}, nil} {
@@ -152,7 +158,7 @@ func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
 			r = s.next()
 		}
 		if r.Result != "ok" || r.Zxid != first.FencingToken || !slices.Equal(r.Paths, want) {
-			t.Fatalf("the record is %+v, want ok, zxid %d and the paths %v", r, first.FencingToken, want)
+			t.Fatalf("the audit record of the replayed claim is %+v, want ok, zxid %d and the paths %v", r, first.FencingToken, want)
 		}
 	}
 }
@@ -169,7 +175,7 @@ func TestAClaimThatLosesARaceCanBeRetriedWithItsKey(t *testing.T) {
 	s.addJobs(2)
 	for range 2 {
 		if c := s.claim("\nIdempotency-Key: k"); c.Path != "/jobs/item-0000000001" {
-			t.Errorf("claim = %+v, want the second item", c)
+			t.Errorf("the retried claim returned %+v, want the second item", c)
 		}
 	}
 }
@@ -194,6 +200,9 @@ func TestAClaimWithoutTTLEndsWithItsSession(t *testing.T) {
 	s.claim("")
 }
 
+// A queue at its hard quota rejects a new item with 507, but its existing item can be claimed, renewed, returned and
+// finished. The status lists the returned item as "held" instead of "delayed", because the quota leaves no space for
+// the claim's data.
 func TestItemsOfAQueueAtItsQuotaCanBeClaimedReturnedAndFinished(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)
@@ -206,7 +215,7 @@ func TestItemsOfAQueueAtItsQuotaCanBeClaimedReturnedAndFinished(t *testing.T) {
 		s.do("DELETE /v1/claims" + claimTarget(c) + "&delay=1s\nIdempotency-Key: r\n\nreason").is(204)
 	}
 	if q := s.jobs(); q.Held != 1 {
-		t.Errorf("queue = %+v, want one held item", q)
+		t.Errorf("after the delayed return, the queue is %+v, want one held item", q)
 	}
 	s.Advance(2 * time.Second)
 	s.do("DELETE /v1/queues" + claimTarget(s.claim(""))).is(204)
@@ -218,7 +227,7 @@ func TestAWorkerSkipsUnreadableItemsAndNeedsNoWritePermission(t *testing.T) {
 	s.do("POST /v1/queues/jobs?acl=world:anyone:cdw\n\nhidden").is(201)
 	s.do("POST /v1/queues/jobs?acl=world:anyone:cdr\n\nshown").is(201)
 	if q := s.jobs(); q.Ready != 1 || len(q.Items) != 1 {
-		t.Errorf("queue = %+v, want one item", q)
+		t.Errorf("queue = %+v, want only the readable item, which is ready", q)
 	}
 	for attempt := range int64(3) {
 		c := s.claim("")
@@ -318,7 +327,7 @@ func TestAClaimGetsTheFirstReadyItem(t *testing.T) {
 		if first < 0 {
 			s.do(claimJob).is(204)
 		} else if got := s.claim("").Path; got != items[first].Path {
-			t.Fatalf("claimed %s, want %s", got, items[first].Path)
+			t.Fatalf("the claim returned %s, want the first ready item %s", got, items[first].Path)
 		}
 	}
 }
@@ -388,8 +397,8 @@ func TestAnItemWakesFewOfAThousandWorkers(t *testing.T) {
 			}
 		}
 		w.do("create /jobs/item-0")
-		expect(0, 1, "the first worker was killed")
-		expect(time.Second, 4, "the second is frozen")
+		expect(0, 1, "an item was added after the first worker disconnected")
+		expect(time.Second, 4, "the woken worker has not claimed the item for a second")
 		w.do("create /jobs/item-0/taken")
 		expect(time.Minute, 0, "the item is claimed")
 		w.do("delete /jobs/item-0/taken", "create /jobs/item-1", "create /jobs/other")
@@ -397,6 +406,7 @@ func TestAnItemWakesFewOfAThousandWorkers(t *testing.T) {
 	})
 }
 
+// When two items are added while ten claim requests wait, exactly two of the requests succeed, with one write each.
 func TestWaitingClaimsGetOneItemEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())

@@ -11,6 +11,8 @@ import (
 
 const withJSONBody = "\nContent-Type: application/json\n\n"
 
+// Quotas can be set, read with their usage, listed and removed. A write beyond a hard quota gets 507 until the quota is
+// removed, while a write beyond a soft quota succeeds.
 func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/app/a?parents=true\n\nfour").is(201)
@@ -29,7 +31,7 @@ func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 	}
 	txn := `{"ops":[{"op":"create","path":"/app/b"},{"op":"create","path":"/other"}]}`
 	if p := s.do("POST /v1/txn"+withJSONBody+txn).fails(507, wire.QuotaExceeded); p.Failed == nil || *p.Failed != 0 {
-		t.Errorf("the rejection does not name the first op: %+v", p)
+		t.Errorf("the transaction was rejected with %+v, want op 0 as the failed one", p)
 	}
 	s.do("PUT /v1/znodes/other\n\nbeyond the soft quota").is(201)
 
@@ -68,6 +70,8 @@ func TestQuotasRespectPermissions(t *testing.T) {
 	}
 }
 
+// A restore that exceeds HOLT_QUOTA_BYTES gets 507 and changes nothing. An import gets 507 when it reaches the quota,
+// and keeps the znode that it has already created. GET /v1/cluster reports the quota and the size of the state.
 func TestImportsAndRestoresRespectTheStateSizeQuota(t *testing.T) {
 	large := start(t)
 	for i := range 3 {
@@ -90,6 +94,8 @@ func TestImportsAndRestoresRespectTheStateSizeQuota(t *testing.T) {
 	}
 }
 
+// DELETE /v1/sessions ends the sessions that match an exact name, a client address or network, or both. A missing or
+// invalid filter gets 400.
 func TestSessionsAreKilledByAddressAndName(t *testing.T) {
 	s := start(t)
 	for name, n := range map[string]int{"leak": 300, "leak-2": 1, "other": 2} {

@@ -143,7 +143,8 @@ func TestPipelinesWaitOrAreThrottledWhenTheMemoryBudgetIsSpent(t *testing.T) {
 	})
 }
 
-// The other large deletes get 429 after MaxQueueWait. Small deletes are neither delayed nor rejected.
+// While one recursive delete of a large subtree is being proposed, other large deletes wait and get 429 after
+// MaxQueueWait. Small deletes are neither delayed nor rejected.
 func TestLargeRecursiveDeletesAreProposedOneAtATime(t *testing.T) {
 	const failingDelete = `{"ops":[{"op":"delete","path":"%s","recursive":true},{"op":"check","path":"/absent"}]}`
 	withClients(t, nil, func(c *testClients) {
@@ -181,7 +182,7 @@ func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
 		long := append(c.flood(hog, 10, "GET /v1/children/app"), c.flood(hog, 10, "GET /v1/tree/app?count=true")...)
 		c.do(modest, "GET /v1/children/app?limit=100").is(200)
 		if waiting := c.usage(limits.Compute).Waiting; waiting != 20 {
-			t.Errorf("%d requests wait for a turn, want 20", waiting)
+			t.Errorf("%d requests wait for a compute slot, want 20", waiting)
 		}
 		for range table.Limit(limits.Compute) {
 			table.Release(limits.Compute)
@@ -245,7 +246,7 @@ func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 				rejectedAtOnce++
 			}
 			if from == modest && status != 200 {
-				t.Errorf("the modest client got %d, want 200", status)
+				t.Errorf("a write of the client with few requests returned %d, want 200", status)
 			}
 		}
 		for i := range 4 * capacity * seconds {
