@@ -20,7 +20,8 @@ import (
 func smallPools(c *apitest.Config) { c.Limits.MaxRequests, c.Limits.MaxStreams = 32, 200 }
 
 // When one client has reached a limit, such as that of requests, streams or pipelines, its next request gets 429. A
-// request of another client is still admitted.
+// request of another client is still admitted. GET /v1/clients and the log name the first client and the limit that it
+// reached.
 func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 	for _, row := range []struct {
 		name    string
@@ -57,7 +58,7 @@ func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 				}
 				begin(hog).wait().fails(429, wire.Throttled)
 				if call := begin(modest); call.finished() {
-					t.Errorf("the newcomer was not admitted: %+v", call.wait())
+					t.Errorf("the second client's request ended with %+v, want it admitted and still open", call.wait())
 				}
 				c.wantHogListedFirst(row.pool)
 			})
@@ -66,7 +67,7 @@ func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 }
 
 // Request limits and GET /v1/clients identify a client by its verified user, or else by its address. X-Forwarded-For
-// counts only if a trusted proxy sends it.
+// counts only if a trusted proxy sends it. An anonymous caller may not list the clients once a superuser is configured.
 func TestAClientIsAVerifiedUserOrTheAddressThatATrustedProxyReports(t *testing.T) {
 	const proxy = "10.9.9.9"
 	withClients(t, func(c *apitest.Config) {
@@ -94,7 +95,8 @@ func TestAClientIsAVerifiedUserOrTheAddressThatATrustedProxyReports(t *testing.T
 }
 
 // A client that has used all request slots can still renew live sessions, check health, read diagnostics and kill a
-// session. One session occupies at most four of the slots that are reserved for renewals.
+// session, because these requests have reserved slots (lanes). Its ordinary read and its keepalive for an unknown
+// session get 429. One session occupies at most four of the slots that are reserved for renewals.
 func TestReservedLanesServeEvenTheAddressThatHasFilledThePool(t *testing.T) {
 	withClients(t, smallPools, func(c *testClients) {
 		live, looping, leaked := c.session(hog), c.session(hog), c.session(hog)
@@ -171,6 +173,8 @@ func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
 	})
 }
 
+// A user who holds 60 of the 64 allowed sessions gets 429 for another one, even from a different address. An anonymous
+// client at the user's first address can still open a session.
 func TestASessionCountsAgainstTheLimitOfItsUserNotItsAddress(t *testing.T) {
 	withClients(t, func(c *apitest.Config) { c.Limits.MaxSessions, c.Login.Super = 64, acl.DigestOf("root", "secret").Name }, func(c *testClients) {
 		const open = "POST /v1/sessions\nAuthorization: Basic cm9vdDpzZWNyZXQ="
@@ -194,12 +198,14 @@ func TestStreamsWithManyPathsLeaveRoomForOthers(t *testing.T) {
 		claim.Force(limits.StreamPaths, table.Limit(limits.StreamPaths)-3)
 		const watch = "GET /v1/watch?path=/a&path=/b"
 		if c.flood(hog, 1, watch)[0].finished() || c.flood(modest, 1, watch)[0].finished() {
-			t.Error("a stream within the limit or the newcomer's stream was rejected")
+			t.Error("the first client's stream within the limit or the second client's stream has ended, want both to stay open")
 		}
 		c.do(hog, watch).fails(429, wire.Throttled)
 	})
 }
 
+// One client opens 200 watches with initial=true and reads none of them. Another client's watch is still served without
+// waiting for them.
 func TestAStreamGetsItsInitialStateAheadOfAnotherClientsBacklog(t *testing.T) {
 	tier.Race(t)
 	withClients(t, nil, func(c *testClients) {
@@ -212,6 +218,8 @@ func TestAStreamGetsItsInitialStateAheadOfAnotherClientsBacklog(t *testing.T) {
 	})
 }
 
+// GET /v1/clients sorts the clients by bytes or by sessions, honours limit, and reports the total count and the pools.
+// An invalid sort or limit gets 400.
 func TestClientsAreListedAndSorted(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} })
 	s.do("PUT /v1/znodes/a\nX-Forwarded-For: " + hog + "\n\n" + strings.Repeat("x", 500_000)).is(201)

@@ -76,6 +76,8 @@ func isTimeout(err error) bool {
 
 const putRequestLine = "PUT /v1/znodes/a HTTP/1.1"
 
+// A PUT that exceeds MaxDataBytes by up to MaxDrainBytes gets 413 with the limit and the actual size, whether or not it
+// is chunked. The same connection then serves further requests.
 func TestDataThatIsTooLargeLeavesTheConnectionUsable(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	c := s.dial()
@@ -96,6 +98,8 @@ func TestDataThatIsTooLargeLeavesTheConnectionUsable(t *testing.T) {
 	c.readResponse("PUT").is(201).has("Znode-Data-Length", "1000")
 }
 
+// A PUT whose body is far above the limit gets 413 before the body has ended, and nothing is proposed. The problem
+// reports the size only if Content-Length announced it.
 func TestHugeBodyIsRejectedWithoutBeingDrained(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	c := s.dial()
@@ -148,6 +152,7 @@ func TestMissingBodyTimesOut(t *testing.T) {
 	}
 }
 
+// A write whose body is cut short, or has a malformed chunk, gets 400 and is not proposed.
 func TestTruncatedBodyChangesNothing(t *testing.T) {
 	s := start(t)
 	for _, request := range []string{
@@ -203,6 +208,9 @@ func TestClientThatReadsNoResponsesIsDisconnected(t *testing.T) {
 	})
 }
 
+// Raw requests with a malformed URL, no Host or an invalid Content-Length get 400, and oversized headers get 431.
+// HTTP/1.0 and a fully escaped path of the maximum length are accepted. An absolute URL is accepted only if its host is
+// allowed.
 func TestStatusOfMalformedAndUnusualHTTPRequests(t *testing.T) {
 	s := start(t)
 	for request, status := range map[string]int{
@@ -261,6 +269,7 @@ func TestRequestsWorkOverUnencryptedHTTP2(t *testing.T) {
 	s.do("GET /v1/znodes/a").is(200)
 }
 
+// The server reads the whole 3 MiB body of an HTTP/2 request that it rejects with 400 because of an invalid header.
 func TestRejectionOverHTTP2DrainsTheBody(t *testing.T) {
 	s := start(t)
 	protocols := new(http.Protocols)

@@ -24,7 +24,7 @@ func TestClientCannotChooseASessionID(t *testing.T) {
 		}
 	}
 	if a := s.do("POST /v1/sessions\nHolt-Session: " + chosen + "\nCookie: session=" + chosen); strings.Contains(a.body, chosen) {
-		t.Errorf("the session has the id that was asked for: %s", a.body)
+		t.Errorf("opening a session returned %s, want an ID other than the one that the client sent", a.body)
 	}
 }
 

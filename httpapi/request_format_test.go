@@ -6,7 +6,7 @@ import (
 )
 
 // The Content-Type of raw data has charset=utf-8 only if the data is valid UTF-8 without a byte order mark. A YAML
-// document has the charset too.
+// document has the charset too. Raw data is always sent with the nosniff and sandbox headers.
 func TestOnlyValidUTF8HasACharset(t *testing.T) {
 	const binary, text = "application/octet-stream", "application/octet-stream; charset=utf-8"
 	s := start(t)

@@ -43,8 +43,8 @@ func (s *server) checkReplay(request string, first testResponse) {
 	}
 }
 
-// A repeated write gets its original response, whether that was a success or a rejection, even after other changes and a
-// restart.
+// A write that is repeated with its idempotency key changes nothing and gets its original response, whether that was a
+// success or a rejection, even after other changes and a restart. The state does not contain the key in plaintext.
 func TestKeyedWriteIsAppliedOnce(t *testing.T) {
 	emptied := []string{"DELETE /v1/znodes/x?recursive=true", "PUT /v1/znodes/y/n-0000000009"}
 	filled := []string{"PUT /v1/znodes/none/none?parents=true", "PUT /v1/znodes/y\n\nother", "DELETE /v1/znodes/x/leaf"}
@@ -123,6 +123,8 @@ func TestKeyedWriteIsAppliedOnce(t *testing.T) {
 	}
 }
 
+// An idempotency key that is reused with another method, path, body, precondition, parameter or session gets 422 and
+// changes nothing. The original request can still be replayed, and keys are case-sensitive.
 func TestKeyReusedForADifferentRequestIsRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -177,7 +179,7 @@ func TestConcurrentWritesWithOneKeyAreAppliedOnce(t *testing.T) {
 			answered <- s.do(keyed("POST /v1/znodes/n-?mode=persistent_sequential\n\nx", "k"))
 		}()
 	}
-	eventually(t, "all of them are in flight", func() bool { return s.Asked() == clients })
+	eventually(t, "all the writes are in flight", func() bool { return s.Asked() == clients })
 	s.Fail(apitest.Faults{})
 	fresh := 0
 	for _, answered := range held {
@@ -215,7 +217,8 @@ func TestRetryWithTheKeyResolvesAnUnknownOutcome(t *testing.T) {
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "2").has("Holt-Zxid", "3")
 }
 
-// A retry gets the same session ID, although the state does not store that ID.
+// Repeating POST /v1/sessions with its idempotency key returns the same usable session ID, even after a restart,
+// although neither the state nor the log contains that ID. Another key opens another session.
 func TestKeyedSessionOpenReturnsTheSameID(t *testing.T) {
 	s := start(t)
 	request := keyed("POST /v1/sessions?timeout=10s", "open-me")
@@ -238,7 +241,8 @@ func TestKeyedSessionOpenReturnsTheSameID(t *testing.T) {
 }
 
 // After a session has ended, a close, a kill or a rejected write that is repeated with its idempotency key gets its
-// original response. A repeated create of an ephemeral instead gets 410 with the field "done" and the original zxid.
+// original response. A repeated create of an ephemeral instead gets 410 with the field "done" and the original zxid. A
+// second close with a new key gets 410.
 func TestKeyedRequestsAreReplayedAfterTheirSessionEnds(t *testing.T) {
 	s := start(t)
 	o, other := s.open(), s.open()
@@ -267,7 +271,7 @@ func TestKeyedRequestsAreReplayedAfterTheirSessionEnds(t *testing.T) {
 }
 
 // Reads, syncs and keepalives accept a valid idempotency key, but neither store nor replay an outcome for it. A
-// malformed key still gets 400.
+// malformed key still gets 400. Setting a watch does not use up the key either.
 func TestHarmlessRequestsIgnoreAnIdempotencyKey(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -286,7 +290,8 @@ func TestHarmlessRequestsIgnoreAnIdempotencyKey(t *testing.T) {
 	s.do(keyed("POST /v1/sessions/"+o.ID+"/keepalive", "k")).fails(410, wire.SessionExpired)
 }
 
-// A route that cannot honour a key rejects it, because the client would otherwise believe that a retry is safe.
+// A route that cannot honour an idempotency key rejects it with 400, because the client would otherwise believe that a
+// retry is safe. A key that is empty, malformed, repeated or too long gets 400 too. The state does not change.
 func TestUnsupportedAndMalformedKeysAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -342,7 +347,7 @@ func TestKeyedWritesAreRefusedJustAfterAPause(t *testing.T) {
 	before := s.bytes()
 	for _, request := range []string{"PUT /v1/znodes/x", "POST /v1/queues/q", "DELETE /v1/znodes/x"} {
 		if p := s.do(keyed(request, "k")).fails(503, wire.Behind); !p.Retryable {
-			t.Errorf("%s: the problem %+v is not retryable", request, p)
+			t.Errorf("just after a pause, %s returned %+v, want a retryable problem", request, p)
 		}
 	}
 	_, lines := s.run(`{"idempotency_key":"a","op":"put","path":"/a","data":""}` + "\n" + `{"op":"put","path":"/b","data":""}`)

@@ -50,6 +50,8 @@ func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) 
 	}
 }
 
+// Each line has a fixed set of fields, such as the method, route, path, status, zxid and duration. A request ID from
+// the client is logged and echoed in the response. Other requests get distinct generated IDs, which are not sent back.
 func TestAccessLogHasOneLinePerRequest(t *testing.T) {
 	s, lines := logging(t, slog.LevelInfo, true)
 	s.do("PUT /v1/znodes/a?mode=persistent\nX-Request-Id: deploy-17.b_2\n\nfour").is(201).has("X-Request-Id", "deploy-17.b_2")
@@ -102,6 +104,9 @@ func TestAccessLogContainsNoSecrets(t *testing.T) {
 	}
 }
 
+// An X-Request-Id that is too long, is repeated or has unusual characters is not echoed, and the log has another ID for
+// the request. A valid ID of up to 64 bytes is echoed, even in an error response. Without AccessLog, requests are
+// logged at the debug level.
 func TestInvalidRequestIDsAreIgnored(t *testing.T) {
 	s, lines := logging(t, slog.LevelDebug, false)
 	for i, id := range []string{strings.Repeat("x", 65), "a b", "a\tb", "é", `"`, "a\nX-Request-Id: b"} {
@@ -216,6 +221,8 @@ func (s *auditedServer) expect(want audit.Record) {
 
 const jsonBody = "\nContent-Type: application/json\n\n"
 
+// Each write, whether a single request, a transaction or a pipeline line, gets one audit record with its user, paths
+// and result. This includes replays, rejections and unknown outcomes. Reads get no record.
 func TestAuditLogRecordsWrites(t *testing.T) {
 	s := startAudited(t)
 	s.do("PUT /v1/znodes/a" + basic("ann") + "\nIdempotency-Key: k\n\nx").is(201)
@@ -243,6 +250,8 @@ func TestAuditLogRecordsWrites(t *testing.T) {
 	s.expect(audit.Record{Op: "create", Paths: []string{"/v"}, Result: "outcome_unknown"})
 }
 
+// Each read, write or administrative request that gets 403 produces exactly one audit record. An export that merely
+// omits an unreadable znode produces none.
 func TestAuditLogRecordsEachDenialOnce(t *testing.T) {
 	s := startAudited(t)
 	s.do("PUT /v1/znodes/a?acl=auth::cdrwa" + basic("ann")).is(201)
@@ -262,6 +271,8 @@ func TestAuditLogRecordsEachDenialOnce(t *testing.T) {
 	s.expect(audit.Record{User: "bob", Op: "save_snapshot", Result: "no_auth"})
 }
 
+// Each failed login gets an audit record, including one that is rate-limited. The record has the user name only if that
+// user exists, because an unknown name may be a password in the wrong field.
 func TestAuditLogRecordsFailedLogins(t *testing.T) {
 	s := startAudited(t)
 	failed := audit.Record{Op: "login", Request: "GET /v1/whoami", Result: "auth_failed"}
@@ -280,6 +291,8 @@ func TestAuditLogRecordsFailedLogins(t *testing.T) {
 	s.expect(failed)
 }
 
+// The audit log records membership changes, a leadership transfer, the opening and killing of a session, a backup and a
+// restore, each with its caller and result.
 func TestAuditLogRecordsAdministrativeActions(t *testing.T) {
 	s := startAudited(t)
 	root := basic("root")
@@ -303,6 +316,8 @@ func TestAuditLogRecordsAdministrativeActions(t *testing.T) {
 	s.expect(audit.Record{User: "root", Op: "restore_snapshot", Result: "ok"})
 }
 
+// The audit log contains no password, password hash, session ID, idempotency key or znode data. It identifies a session
+// by its public name.
 func TestAuditLogContainsNoSecrets(t *testing.T) {
 	s := startAudited(t)
 	cid := basicAuth("cid", "topsecret-password")
@@ -321,6 +336,7 @@ func TestAuditLogContainsNoSecrets(t *testing.T) {
 	}
 }
 
+// The access log has a verified name in the field "user", and a name that was not checked in "unverified_user".
 func TestAccessLogNamesTheUser(t *testing.T) {
 	s, lines := logging(t, slog.LevelInfo, true)
 	s.do("GET /v1/whoami" + basic("ann")).is(200)
@@ -332,6 +348,8 @@ func TestAccessLogNamesTheUser(t *testing.T) {
 	eventually(t, "the access log names the user", func() bool { return strings.Contains(verified.log.String(), " user=root") })
 }
 
+// The audit log records the creation of a user, a token and a policy. A denied request with the token is recorded under
+// its user's name, without the token.
 func TestAuditLogRecordsAccountsAndPolicies(t *testing.T) {
 	s := startAudited(t)
 	root := basic("root") + jsonBody

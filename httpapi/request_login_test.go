@@ -101,13 +101,14 @@ func (r *revocationTest) openAll(login string) (ended map[string]chan string, pi
 	open("pipeline", "POST /v1/pipeline", "\nContent-Type: application/x-ndjson", lines)
 	for name, c := range ended {
 		if len(c) > 0 {
-			r.t.Fatalf("the %s ended at once: %s", name, <-c)
+			r.t.Fatalf("the %s ended immediately with %s, want it to stay open", name, <-c)
 		}
 	}
 	return ended, pipeline
 }
 
-// Open requests end when their credentials become invalid or their user's identities change. They stay open after a
+// An open watch stream, long poll, lock wait and pipeline all end when their credentials become invalid or their user's
+// identities, such as groups, change. They neither reveal later data nor apply a later write. They stay open after a
 // change that leaves the credentials valid, such as setting the same password again.
 func TestRevocationEndsOpenRequests(t *testing.T) {
 	token := func(r *revocationTest) string { return bearer(r.token.Secret) }
@@ -190,9 +191,9 @@ func TestAStreamEndsWhenItsCertificateExpires(t *testing.T) {
 	}
 	defer res.Body.Close()
 	if _, err := io.Copy(io.Discard, res.Body); err != nil { // The client's timeout would be an error.
-		t.Errorf("the stream did not end: %v", err)
+		t.Errorf("reading the stream failed with %v, want it to end cleanly when the certificate expires", err)
 	}
 	if expiry := cert.Cert.Leaf.NotAfter; time.Now().Before(expiry) {
-		t.Errorf("the stream ended before %s", expiry)
+		t.Errorf("the stream ended early, want it to last until the certificate expires at %s", expiry)
 	}
 }

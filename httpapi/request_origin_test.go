@@ -63,6 +63,8 @@ func (s *server) preflight(origin, method string, headers ...string) http.Header
 	return res.Header
 }
 
+// A page from an origin in CORSOrigins may write, send credentials and read holt's response headers. The same host with
+// another scheme gets no cross-origin access.
 func TestAListedOriginHasFullAccess(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{"HTTPS://App.example:443/"} })
 	const app, other = "\nSec-Fetch-Site: cross-site\nOrigin: https://app.example", "\nSec-Fetch-Site: cross-site\nOrigin: http://app.example"
@@ -81,6 +83,8 @@ func TestAListedOriginHasFullAccess(t *testing.T) {
 	s.do("GET /v1/znodes?format=raw"+other).has("Access-Control-Allow-Origin", "").has("Vary", "Origin")
 }
 
+// With the CORS origin "*", a page from any origin may read public znodes. It may not write, download a snapshot, use
+// credentials or a session, or benefit from an ACL for the client's IP address.
 func TestTheWildcardOriginAllowsOnlyAnonymousReads(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{httpapi.AnyOrigin} })
 	const page = "\nSec-Fetch-Site: cross-site\nOrigin: https://any.example"
@@ -105,6 +109,8 @@ func TestTheWildcardOriginAllowsOnlyAnonymousReads(t *testing.T) {
 	}
 }
 
+// ParseOrigin rejects text that is not a plain scheme, host and port, such as a wildcard host or a URL with a path,
+// user or query. It also rejects "null", an ftp URL and a non-ASCII host.
 func TestInvalidOriginsAreRejected(t *testing.T) {
 	for _, text := range []string{"", "null", "app.example", "https://*.example", "https://a.example/app", "https://u@a.example", "https://a.example?x", "ftp://a.example", "https://a.example:", "https://bücher.example"} {
 		if origin, err := httpapi.ParseOrigin(text); err == nil {
@@ -176,7 +182,7 @@ func TestAnOriginWithACustomSchemeCanBeListed(t *testing.T) {
 	open.do(write+"other://localhost").fails(403, wire.CrossOrigin)
 	for _, origin := range []string{"null", "file://"} {
 		if p := open.do(write+origin).fails(403, wire.CrossOrigin); strings.Contains(p.Detail, "HOLT_CORS_ORIGINS") {
-			t.Errorf("the detail for %s is %q, but that origin cannot be listed", origin, p.Detail)
+			t.Errorf("the detail for %s is %q, want no advice to list it, because that origin cannot be listed", origin, p.Detail)
 		}
 	}
 }

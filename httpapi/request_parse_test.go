@@ -13,6 +13,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// negotiate selects JSON if the Accept header names application/json and prefers no type that raw bytes would satisfy.
+// Otherwise, including for wildcards and an empty header, it selects raw bytes.
 func TestAcceptHeaderSelectsJSONOrBytes(t *testing.T) {
 	for accept, want := range map[string]int{
 		"application/json":                                asJSON,
@@ -51,7 +53,8 @@ func TestNoNameSortsBetweenJustBeforeAndItsPrefix(t *testing.T) {
 	}
 }
 
-// FuzzPath checks that the path of a URL is either rejected with bad_arguments or parsed into a valid znode path.
+// FuzzPath checks that the path of a URL is either rejected with bad_arguments or parsed into a valid znode path that
+// survives a round trip through a URL.
 func FuzzPath(f *testing.F) {
 	for _, s := range []string{"", "/", "/a", "/a%2Fb", "/a//b", "/%2e%2e/x", "/%zz", "/%C3%A4%20", "/a/", "/%00", "/\xff", "a"} {
 		f.Add(s)

@@ -38,6 +38,8 @@ func (s *server) awaitPoll(held <-chan testResponse) testResponse {
 	return a
 }
 
+// A long poll of a znode or of its children keeps waiting during unrelated changes. After the awaited creation, update
+// or deletion, it returns the new state with that change's zxid and releases its subscription.
 func TestPollWaitsForARelevantChange(t *testing.T) {
 	tier.Race(t)
 	for _, c := range []struct {
@@ -91,6 +93,8 @@ func TestPollWaitsForARelevantChange(t *testing.T) {
 	}
 }
 
+// If nothing changes, a long poll returns 304, or 404 for a missing znode, when its wait has passed. It returns
+// immediately if the state already differs from what the client knows. Routes without long polls ignore Prefer: wait.
 func TestPollReturnsAtItsTimeoutOrWhenNoWaitIsNeeded(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -115,6 +119,8 @@ func TestPollReturnsAtItsTimeoutOrWhenNoWaitIsNeeded(t *testing.T) {
 	}
 }
 
+// A wait parameter that is malformed, repeated, negative or above five minutes, or that the request does not support,
+// gets 400. So does a malformed Prefer: wait, unless an earlier preference or the parameter takes precedence.
 func TestInvalidWaitsAreRejected(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
@@ -152,6 +158,8 @@ func TestPollsCountAsStreamsNotAsRequests(t *testing.T) {
 	s.awaitPoll(third).is(200)
 }
 
+// When the client of a long poll disconnects, the server releases the poll's subscription and does not renew the
+// client's session again.
 func TestPollEndsWhenItsClientDisconnects(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -181,6 +189,8 @@ func TestPollEndsWhenItsClientDisconnects(t *testing.T) {
 	}
 }
 
+// After EndStreams, or after the watch hub has closed, waiting and new long polls get 503 shutting_down. An ordinary
+// read still works after EndStreams.
 func TestPollEndsAtShutdown(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -307,6 +317,8 @@ func TestPollBlocksOrFailsInsteadOfSpinning(t *testing.T) {
 	}
 }
 
+// A long poll or a wait on a queue renews its session when it starts, and not again when a change or the timeout ends
+// it.
 func TestOnlyTheStartOfAWaitRenewsTheSession(t *testing.T) {
 	for _, c := range []struct {
 		request, change string

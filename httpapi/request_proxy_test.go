@@ -16,6 +16,8 @@ import (
 )
 
 // An ETag that a proxy has altered can never match, so the error reports the alteration instead of a version conflict.
+// The 412 also explains a weak ETag and the ETag of a list of children. For any other mismatch, it reports the current
+// version.
 func TestETagMismatchExplainsAlteredETags(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
@@ -78,8 +80,9 @@ func TestCrossOriginErrorNamesOriginAndHost(t *testing.T) {
 	}
 }
 
-// This covers the requests that net/http rejects before they reach a handler. The test also checks that a valid
-// response spells the header name as "ETag".
+// Requests that net/http rejects before they reach a handler, such as those with a bad URL escape or oversized headers,
+// still get a JSON problem with a helpful detail. The test also checks that a valid response spells the header name as
+// "ETag".
 func TestMalformedHTTPGetsAProblemResponse(t *testing.T) {
 	s := start(t)
 	for request, want := range map[string]struct {
@@ -106,6 +109,8 @@ func TestMalformedHTTPGetsAProblemResponse(t *testing.T) {
 	}
 }
 
+// A request gets 400 with a hint about the correct form if its body holds what belongs in the query, has the wrong JSON
+// shape, or is sent as form data.
 func TestMisplacedOrMisshapenBodyGetsAHint(t *testing.T) {
 	s := start(t)
 	for request, wantDetail := range map[string]string{

@@ -50,7 +50,9 @@ func TestAnEmptyBooleanIsTrue(t *testing.T) {
 	}
 }
 
-// The server accepts the noncanonical forms that HTTP libraries produce, such as parents=True.
+// The server accepts the noncanonical forms that HTTP libraries produce, such as parents=True. These include durations
+// such as "2 days" and PT1S, a repeated include parameter, and various content types for a bulk keepalive. The
+// cache-busting parameter "_" is still rejected.
 func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient() // The specification has only the canonical spellings.
@@ -104,6 +106,7 @@ func TestAnEmptyRequestBodyIsAcceptedInAnyFraming(t *testing.T) {
 	}
 }
 
+// The watch and session event routes tolerate ?stream=messages, which some SSE client libraries add to the URL.
 func TestStreamRoutesAcceptAQueryParameterNamedStream(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient()
@@ -111,8 +114,8 @@ func TestStreamRoutesAcceptAQueryParameterNamedStream(t *testing.T) {
 	s.do("HEAD /v1/sessions/" + s.open().ID + "/events?stream=messages").is(200)
 }
 
-// Ranges are not supported. One with a later start and no If-Range is rejected, because the client might append the whole
-// body to a partial download. Others are ignored.
+// Ranges are not supported. A GET whose byte range starts after 0 and that has no If-Range gets 400, because the client
+// might append the whole body to a partial download. Any other Range header is ignored.
 func TestRangeIsIgnoredUnlessItResumesADownloadWithoutIfRange(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nthe whole value").is(201)

@@ -48,7 +48,7 @@ func checkIsReset(t *testing.T, req *request) {
 	for field, value := range reflect.ValueOf(req).Elem().Fields() {
 		if field.Name != "query" {
 			if !value.IsZero() {
-				t.Errorf("request.%s survives for the next client", field.Name)
+				t.Errorf("request.%s is not zero after the reset, so the next client would inherit it", field.Name)
 			}
 			continue
 		}
@@ -59,7 +59,7 @@ func checkIsReset(t *testing.T, req *request) {
 			isEmptyBuffer := value.Kind() == reflect.Slice && value.Len() == 0 &&
 				!slices.ContainsFunc(elements(value.Slice(0, value.Cap())), func(v reflect.Value) bool { return !v.IsZero() })
 			if !isEmptyBuffer {
-				t.Errorf("request.query.%s survives for the next client", field.Name)
+				t.Errorf("request.query.%s is not empty after the reset, so the next client would inherit it", field.Name)
 			}
 		}
 	}
@@ -84,6 +84,8 @@ func TestResetClearsEveryFieldOfARequest(t *testing.T) {
 	checkIsReset(t, req)
 }
 
+// The pooled request struct is cleared after its handler has succeeded, failed or panicked, so nothing of it reaches
+// the next client.
 func TestARequestIsResetBeforeItIsReused(t *testing.T) {
 	for name, outcome := range map[string]func(*request) error{
 		"success": func(req *request) error { return req.writeJSON(http.StatusOK, []byte("{}")) },

@@ -75,6 +75,7 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 	s.do("HEAD /v1/children/dir").is(200).wantBody("").has("ETag", `"c5.1"`)
 }
 
+// A listing of 20,000 children arrives complete, in one response without a Content-Length.
 func TestManyChildrenAreStreamed(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -101,6 +102,8 @@ func propose(t *testing.T, n *apitest.Node, txn *znode.Txn) {
 	}
 }
 
+// If the member does not reach the zxid in a request's Holt-Zxid header within ZxidWait, reads, syncs and writes get a
+// retryable 503, and the writes are not proposed. A malformed Holt-Zxid gets 400.
 func TestRequestsFailIfTheMemberDoesNotReachHoltZxid(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.ZxidWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201).has("Holt-Zxid", "1")
@@ -182,6 +185,8 @@ func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
 	(<-response).is(201)
 }
 
+// Without a leader, linearizable reads and syncs get 503 while local reads succeed. A local read gets 503 if the member
+// has no state yet, and an unknown consistency level gets 400.
 func TestLinearizableReadsAndSyncsNeedALeaderButLocalReadsDoNot(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201)
@@ -220,6 +225,8 @@ func TestSnapshotDecodesToTheCurrentState(t *testing.T) {
 	s.do("HEAD /v1/snapshot").is(200).wantBody("")
 }
 
+// If the member's state is unavailable because of ErrOtherCluster, a read with Holt-Zxid and a watch get a 503 that
+// mentions another cluster.
 func TestAMemberOfAnotherClusterSaysSoInIts503(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{State: command.ErrOtherCluster})

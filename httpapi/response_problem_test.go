@@ -119,7 +119,7 @@ func TestDisabledFeaturesReturn501WithTheirName(t *testing.T) {
 	} {
 		a := s.do(request).is(501)
 		if name != "" && !strings.Contains(a.fails(501, wire.NotImplemented).Detail, name) {
-			t.Errorf("%s: want a detail that names %q, got %s", request, name, a.body)
+			t.Errorf("%s returned %s, want a detail that names %q", request, a.body, name)
 		}
 	}
 	s.do("GET /v1/znodes/a\nPrefer: return=minimal").is(200)
@@ -128,6 +128,8 @@ func TestDisabledFeaturesReturn501WithTheirName(t *testing.T) {
 	}
 }
 
+// A write that was certainly not applied gets a retryable 503 or 429 with Retry-After, or a non-retryable 507 for a
+// full disk. A write whose outcome is unknown, for example after a timeout, gets a non-retryable 504.
 func TestWriteErrorsDistinguishNotAppliedFromUnknown(t *testing.T) {
 	writes := []string{
 		"PUT /v1/znodes/a\n\nx", "POST /v1/znodes/b", "DELETE /v1/znodes/a",
@@ -173,7 +175,8 @@ func TestRetryAfterIsJittered(t *testing.T) {
 	}
 }
 
-// /livez covers only the liveness checks, and /readyz all of them. The status, limits and spec need no leader.
+// /livez fails only if a liveness check fails, and /readyz if any check does. With ?verbose, both list their checks.
+// GET /v1/cluster reports the leader, if there is one. It works without a leader, as do /v1/limits and /openapi.yaml.
 func TestHealthAndStatusRoutes(t *testing.T) {
 	s := start(t)
 	s.do("GET /livez").is(200).wantBody("{\"ok\":true,\"checks\":[]}\n")
@@ -231,6 +234,8 @@ func TestARequestForAnotherHostIsRefused(t *testing.T) {
 	any.do("GET /v1/cluster\nHost: evil.example").is(200)
 }
 
+// A write gets 403 if its Sec-Fetch-Site or Origin header shows that it comes from another origin. Same-origin writes,
+// writes without these headers and cross-site reads succeed.
 func TestCrossOriginWritesAreRejected(t *testing.T) {
 	s := start(t)
 	for header, status := range map[string]int{
@@ -250,6 +255,8 @@ func TestCrossOriginWritesAreRejected(t *testing.T) {
 	s.do("GET /v1/znodes\nSec-Fetch-Site: cross-site").is(200)
 }
 
+// If an unexpected error occurs after a write was committed, the response is a non-retryable 500 which says that the
+// write may or may not have been applied.
 func TestAnInternalErrorLeavesTheOutcomeUnknown(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Swallow: errors.New("a fault after the commit")})

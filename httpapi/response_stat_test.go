@@ -65,6 +65,7 @@ func TestZnodeHeadersDoNotLeakIntoOtherResponsesOnAConnection(t *testing.T) {
 	}
 }
 
+// A handler that wraps the API finds the Znode-Version header in its ResponseWriter's header map after a read.
 func TestMiddlewareSeesZnodeHeaders(t *testing.T) {
 	s := start(t)
 	versions := make(chan string, 1)
@@ -86,6 +87,8 @@ func TestMiddlewareSeesZnodeHeaders(t *testing.T) {
 	}
 }
 
+// With Prefer: return=minimal, a response has no Znode-* headers, and its Vary header names Prefer. The status, the
+// body and the other headers are unchanged.
 func TestMinimalResponseOmitsOnlyTheStatHeaders(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{"https://app.example"} })
 	s.do("PUT /v1/znodes/a\n\nx").is(201)

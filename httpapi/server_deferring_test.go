@@ -31,7 +31,7 @@ func TestDeferredOutputIsBoundedAndKeepsItsOrder(t *testing.T) {
 	c := &deferringConn{Conn: &peekedConn{Conn: accepted}}
 	defer c.Close()
 	if !c.canDefer() {
-		t.Fatal("canDefer() = false for a socket below TLS")
+		t.Fatal("canDefer() = false for a socket below TLS, want true")
 	}
 	c.beginDeferring()
 	var sent []byte

@@ -237,6 +237,8 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 	}
 }
 
+// A plaintext request to the TLS port gets a 421 JSON problem that points to https://. A malformed request over TLS
+// gets a JSON problem too.
 func TestTLSPortRejectsPlaintextAndMalformedHTTPWithProblems(t *testing.T) {
 	s := startSecured(t, false)
 	res, err := http.Get("http://" + s.at + "/v1/znodes/")
@@ -260,6 +262,7 @@ func TestTLSPortRejectsPlaintextAndMalformedHTTPWithProblems(t *testing.T) {
 	}
 }
 
+// With TLS.Optional, one port serves both plaintext and TLS requests while its certificate is replaced 20 times.
 func TestOptionalTLSServesBothSchemesDuringCertificateRotation(t *testing.T) {
 	s := startSecured(t, true)
 	var all sync.WaitGroup

@@ -12,7 +12,7 @@ import (
 
 // After TakeOverSession has moved a session to a new connection, the old connection's reads, renewals, close and
 // already queued write fail with SessionMoved. A takeover fails with a wrong password, or if the session is unknown or
-// closed.
+// closed. The new connection can read and can close the session.
 func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	node, ctx := apitest.NewNode(), t.Context()
 	defer node.Close()
@@ -71,7 +71,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 		t.Errorf("Read() on the new connection did not return a tree with only the root (error: %v)", err)
 	}
 	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {
-		t.Errorf("the new connection cannot close the session: %+v, %v", res, err)
+		t.Errorf("EndSession() on the new connection = %+v, %v, want success", res, err)
 	}
 	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Minute, nil)
 	wantCode("closed session", err, service.SessionExpired)

@@ -46,12 +46,14 @@ func TestBulkKeepaliveReturnsAResultForEachSession(t *testing.T) {
 	}
 	check(results)
 	if s.Renewed() != 4 {
-		t.Errorf("got %d renewals, want 4", s.Renewed())
+		t.Errorf("two bulk keepalives that each list the live session twice caused %d renewals, want 4", s.Renewed())
 	}
 	s.do("POST /v1/keepalive\nContent-Type: application/json\n\n[]").is(200).wantBody("[]\n")
 	s.do("POST /v1/keepalive\nContent-Type: application/x-ndjson\n\n\n").is(200).wantBody("")
 }
 
+// A bulk keepalive with a malformed body or session ID gets 400 and renews nothing. The error names the invalid entry
+// without revealing a valid ID. MaxKeepalives IDs are accepted, but one more, or an oversized body, gets 413.
 func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -73,7 +75,7 @@ func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {
 	}
 	full := "[" + id + strings.Repeat(","+id, httpapi.MaxKeepalives-1) + "]"
 	if got := read[[]wire.KeepaliveResult](s.do("POST /v1/keepalive\nContent-Type: application/json\n\n" + full).is(200)); len(got) != httpapi.MaxKeepalives {
-		t.Errorf("got %d results, want %d", len(got), httpapi.MaxKeepalives)
+		t.Errorf("a keepalive with MaxKeepalives IDs returned %d results, want %d", len(got), httpapi.MaxKeepalives)
 	}
 	more := fmt.Sprintf("[%s,%s", id, full[1:])
 	if p := s.do("POST /v1/keepalive\nContent-Type: application/json\n\n"+more).fails(413, wire.TooLarge); *p.Limit != httpapi.MaxKeepalives {

@@ -56,6 +56,8 @@ func TestSessionReportsItsNameAndAddress(t *testing.T) {
 	}
 }
 
+// Repeating POST /v1/sessions with its idempotency key from another client address returns the same session. Reusing
+// the key with another session name gets 422.
 func TestKeyedSessionOpenIsReplayedFromAnotherAddress(t *testing.T) {
 	s := start(t, behindAProxy)
 	first := s.do("POST /v1/sessions?name=a\nIdempotency-Key: k\nX-Forwarded-For: 10.0.0.1").is(201)
@@ -84,6 +86,9 @@ func TestSessionNameAndAddressRequireANewEnoughClusterVersion(t *testing.T) {
 	}
 }
 
+// GET /v1/sessions sorts and filters correctly at several page sizes, and paging continues even if the last listed
+// session has closed. With include=holds, it summarises each session's ephemerals. Ephemerals that the caller may not
+// read are ignored, and invalid parameters get 400.
 func TestSessionsAreFilteredAndSorted(t *testing.T) {
 	s := start(t, behindAProxy)
 	var all []wire.SessionOpened
@@ -105,7 +110,7 @@ func TestSessionsAreFilteredAndSorted(t *testing.T) {
 	} {
 		for _, limit := range []string{"1", "2", "100"} {
 			if got := s.listed(query, limit); got != want {
-				t.Errorf("%s, %s at a time: %s, want %s", query, limit, got, want)
+				t.Errorf("listing the sessions with %s in pages of %s returned %s, want %s", query, limit, got, want)
 			}
 		}
 	}

@@ -47,8 +47,8 @@ func ownerOf(t *testing.T, o wire.SessionOpened) znode.Owner {
 // unknownSessionID is a well-formed ID that belongs to no session.
 const unknownSessionID = "0123456789abcdef0123456789abcdef"
 
-// A session is opened, renewed, inspected and closed. Inspecting it does not renew it, and closing it deletes its ephemeral
-// znodes.
+// A session is opened, renewed, inspected and closed. Inspecting it does not renew it, and closing it deletes its
+// ephemeral znodes. Keepalives suggest a jittered time for the next one, and the closed session gets 410.
 func TestSessionLifecycle(t *testing.T) {
 	s := start(t)
 	a := s.do("POST /v1/sessions?timeout=10s").is(201).has("Location", "/v1/sessions/s1").has("Holt-Zxid", "1")
@@ -131,6 +131,8 @@ var byID = []string{
 	"GET /v1/watches\nHolt-Session: %s", "GET /v1/watch/a\nHolt-Session: %s", "POST /v1/keepalive\nHolt-Session: %s\n\n[]",
 }
 
+// Each request in byID gets 410 with the matching reason if its session was closed, was killed, has expired or is
+// unknown. The requests change no znode and do not affect another session.
 func TestEveryRequestOfAnEndedSessionReturns410(t *testing.T) {
 	s := start(t)
 	bystander := s.open()
@@ -147,7 +149,7 @@ func TestEveryRequestOfAnEndedSessionReturns410(t *testing.T) {
 				continue
 			}
 			if p := a.fails(410, wire.SessionExpired); p.Reason != reason || p.Detail == "" || p.Retryable || p.Path != "" {
-				t.Errorf("%s: want the reason %s, a detail, no path and no retry, got %s", request, reason, a.body)
+				t.Errorf("%s returned %s, want the reason %s, a detail, no path and no retry", request, a.body, reason)
 			}
 		}
 	}
@@ -220,6 +222,8 @@ func TestSessionIDsAreNotLogged(t *testing.T) {
 	}
 }
 
+// GET /v1/sessions lists the live sessions in the order of their opening, honours limit and after, and links to its
+// next page. Invalid parameters get 400.
 func TestSessionsAreListedPageByPage(t *testing.T) {
 	s := start(t)
 	for range 5 {
@@ -252,7 +256,8 @@ func TestSessionsAreListedPageByPage(t *testing.T) {
 	s.do("HEAD /v1/sessions").is(200).wantBody("")
 }
 
-// Known sessions can still be read, but without expires_in_ms. Other requests report the error of the renewal or proposal.
+// Without a leader, known sessions can still be read, but without expires_in_ms. Keepalives, opens, closes and lookups
+// of unknown sessions get 503. A throttled keepalive gets 429, and an open or close with an unknown outcome gets 504.
 func TestSessionRoutesWhenTheLeaderIsUnavailable(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -279,6 +284,8 @@ func TestSessionRoutesWhenTheLeaderIsUnavailable(t *testing.T) {
 	s.do("DELETE /v1/sessions/"+o.ID).fails(410, wire.SessionExpired) // The earlier DELETE was applied.
 }
 
+// A member whose state does not yet contain a session asks the leader. Requests in a live session succeed, and those in
+// an unknown or expired one get 410. If the leader is unavailable, the response is 503 instead of 410.
 func TestLaggingMemberAsksTheLeaderAboutUnknownSessions(t *testing.T) {
 	s := start(t)
 	old, err := s.State()
@@ -307,7 +314,7 @@ func TestLaggingMemberAsksTheLeaderAboutUnknownSessions(t *testing.T) {
 	s.Expire(ownerOf(t, o))
 	s.Fail(apitest.Faults{Old: old})
 	if p := s.do("GET /v1/znodes"+as(o)).fails(410, wire.SessionExpired); p.Reason != "expired" {
-		t.Errorf("the reason is %q, want expired", p.Reason)
+		t.Errorf("a read in the expired session failed with the reason %q, want expired", p.Reason)
 	}
 }
 

@@ -24,7 +24,8 @@ func (s *server) put(query, backup string) testResponse {
 	return s.do("PUT /v1/snapshot" + query + "\n\n" + backup)
 }
 
-// A tree that is not empty requires replace=true. Only the znodes that the restore changes get new ETags.
+// PUT /v1/snapshot replaces the tree with the backup's, which requires replace=true if the tree is not empty. A znode
+// that the restore changes gets a new ETag, and its old one no longer matches. An unchanged znode keeps its ETag.
 func TestRestoreReplacesTheTree(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
@@ -49,7 +50,7 @@ func TestRestoreReplacesTheTree(t *testing.T) {
 	s.do("GET /v1/znodes/kept").is(200).has("ETag", `"0.2"`) // unchanged by the restore
 	// An old ETag must not match a restored znode, even when the znode reaches that version again.
 	if a := s.do("GET /v1/znodes/a").is(200).wantBody("old"); a.header.Get("ETag") != `"0.5001"` {
-		t.Errorf("the ETag is %s, want \"0.5001\"", a.header.Get("ETag"))
+		t.Errorf("after the restore, the ETag of /a is %s, want \"0.5001\"", a.header.Get("ETag"))
 	}
 	s.do("PUT /v1/znodes/a\n\nother").is(200)
 	s.do("GET /v1/znodes/a\nIf-None-Match: " + tag).is(200).wantBody("other")
@@ -147,7 +148,8 @@ func TestAMemberRejectsASecondConcurrentRestore(t *testing.T) {
 	(<-first).is(200)
 }
 
-// An open stream is reset immediately, and a disconnected one when it resumes.
+// After a restore, an open watch stream gets a reset event immediately, and a stream that resumes from an earlier zxid
+// gets one when it connects. A stream that resumes from the restore's own zxid gets none.
 func TestRestoreResetsWatchStreams(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil)
@@ -233,7 +235,7 @@ func TestStalledRestoreEndsAtTheTimeoutOrAtShutdown(t *testing.T) {
 	}
 }
 
-// eventSourceHeaders are those of a browser's EventSource.
+// eventSourceHeaders are the request headers that a browser's EventSource sends.
 const eventSourceHeaders = "\nAccept: text/event-stream\nUser-Agent: Mozilla/5.0"
 
 // While an empty cluster waits for a restore, requests for znodes, watches and sessions get 503. Status and snapshot

@@ -99,6 +99,7 @@ func TestStreamsAreCounted(t *testing.T) {
 	})
 }
 
+// The metrics count the start and the end of a long poll that waits, but not a request that returns immediately.
 func TestLongPollsAreCounted(t *testing.T) {
 	tier.Race(t)
 	counts := &streamCounters{}

@@ -52,7 +52,7 @@ func TestAStreamOfDocumentsReportsDeletionsWithoutAHistory(t *testing.T) {
 	s.do("DELETE /v1/znodes/app/key").is(204)
 	s.do("PUT /v1/znodes/app/end").is(201)
 	if got := s.follow(watchApp+"&since=0", preferDocuments, func() {}, "/app/end"); !strings.Contains(got, "NodeDeleted") {
-		t.Errorf("want the deletion of the key, got:\n%s", got)
+		t.Errorf("the replay has no NodeDeleted event, want one for the deleted key:\n%s", got)
 	}
 }
 
@@ -78,6 +78,8 @@ func TestAStreamOfDocumentsIsDeniedForAnUnreadableKey(t *testing.T) {
 	}
 }
 
+// A watch with "Prefer: documents" whose replay includes a deleted key that the caller could not read gets a reset with
+// the reason "access".
 func TestAStreamOfDocumentsIsResetAfterTheDeletionOfAnUnreadableKey(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/app").is(201)
@@ -85,7 +87,7 @@ func TestAStreamOfDocumentsIsResetAfterTheDeletionOfAnUnreadableKey(t *testing.T
 	s.do("DELETE /v1/znodes/app/secret").is(204)
 	s.do("PUT /v1/znodes/app/end").is(201)
 	if got := s.follow(watchApp+"&since=0", preferDocuments, func() {}, `"events"`); !strings.Contains(got, `"reason":"access"`) {
-		t.Errorf("want a reset with the reason access, got:\n%s", got)
+		t.Errorf("after the deletion of an unreadable key, the replay is\n%s\nwant a reset with the reason access", got)
 	}
 }
 
@@ -114,12 +116,13 @@ func TestAStreamOfDocumentsIsResetAlthoughAnotherIsTooLarge(t *testing.T) {
 	}
 }
 
+// A watch with "Prefer: documents" gets neither an event nor a reset for an ACL change that leaves the key readable.
 func TestAStreamOfDocumentsIgnoresAnACLThatKeepsAKeyReadable(t *testing.T) {
 	s := startWithHistory(t)
 	s.do("PUT /v1/znodes/app/key?parents=true").is(201)
 	s.do("PUT /v1/acl/app/key\nContent-Type: application/json\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"rw"}]}`).is(200)
 	s.do("PUT /v1/znodes/app/end").is(201)
 	if got := s.follow(watchApp+"&since=1", preferDocuments, func() {}, `"events"`); !strings.Contains(got, "/app/end") {
-		t.Errorf("want only the next change, got:\n%s", got)
+		t.Errorf("after the ACL change, the replay is\n%s\nwant the creation of /app/end as its first event", got)
 	}
 }

@@ -66,7 +66,7 @@ func connectStreamClients(b *testing.B, h http.Handler, many int, target string)
 	}
 	for begun := time.Now(); c.heads.Load() < int64(many); runtime.Gosched() {
 		if time.Since(begun) > time.Minute {
-			b.Fatalf("%d of %d streams began", c.heads.Load(), many)
+			b.Fatalf("after a minute, %d streams have begun, want %d", c.heads.Load(), many)
 		}
 	}
 	return c

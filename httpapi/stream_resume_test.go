@@ -160,6 +160,8 @@ func TestInitialStatePlusEventsEqualsTheTree(t *testing.T) {
 	wg.Wait()
 }
 
+// With initial=true, a watch sends one state event for each existing watched znode before its open event, with the data
+// only on request. A stream that resumes with since gets no state events.
 func TestInitialSendsTheStateOfTheWatchedZnodes(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a 1", "create /a/b 2", "create /a/b/c 3", "create /a/d 4", "create /x 5")
@@ -207,7 +209,8 @@ func reset(z znode.Zxid, withID bool, reason string, events ...string) string {
 }
 
 // A watch that resumes from a zxid whose events have left the event buffer gets a reset event, which lists the changes
-// that can be inferred from the znodes' stats.
+// that can be inferred from the znodes' stats. A malformed Last-Event-ID causes a reset too, and with once=true a reset
+// ends the stream.
 func TestResumeBeyondTheEventBufferSendsAReset(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /same", "create /set", "create /gone", "create /parent", "create /parent/child", "create /again")
@@ -244,7 +247,8 @@ func TestResumeBeyondTheEventBufferSendsAReset(t *testing.T) {
 	unsure.wantStreamEnd()
 }
 
-// A stream waits for a position that the member has not reached yet, and ends if the cluster has not reached it either.
+// A watch that resumes from a zxid that the member has not reached waits for it and then opens. It ends without events
+// if the whole cluster turns out to be behind that zxid. A watch also waits for a member that has no state yet.
 func TestAStreamWaitsForAFutureZxidOrEnds(t *testing.T) {
 	w := newStreamServer(t, nil, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	w.do("create /a")

@@ -22,8 +22,9 @@ func ended(z znode.Zxid, o znode.Owner, how string) string {
 	return fmt.Sprintf(`session %d {"zxid":%d,"owner":"%s","state":"%s"}`, z, z, o, how)
 }
 
-// Every stream of a session gets the events of its watches, including those from before the stream opened, and finally the
-// session's end.
+// Each event stream of a session gets the events of the session's watches, including those from before the stream
+// opened, or only those after Last-Event-ID or since. Opening a stream renews the session. When the session ends, the
+// stream reports that and closes, and a new one gets 410.
 func TestSessionStream(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil)

@@ -53,8 +53,9 @@ func TestALaggingStreamIsLiveAgainRightAfterItsStateIsResent(t *testing.T) {
 	})
 }
 
-// Even without data, messages of several megabytes count against MaxStreamBytes, so clients that do not read cannot exhaust
-// the memory.
+// Twenty clients that stop reading are each due a watch message of several megabytes, without include=data. Only as
+// many messages as fit in MaxStreamBytes are sent. The other streams get an SSE comment that they are waiting for
+// buffer space.
 func TestLargeMessagesWaitForBufferSpace(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -104,6 +105,8 @@ func TestLargeMessagesWaitForBufferSpace(t *testing.T) {
 	})
 }
 
+// If a client reads the initial state of a watch slowly, the stream ends before that state is complete, either when
+// StreamLife has passed or when the server shuts down.
 func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 	for name, data := range map[string]string{"small": "", "large": strings.Repeat("x", 20_000)} {
 		for _, stops := range []bool{false, true} {

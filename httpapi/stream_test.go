@@ -105,7 +105,8 @@ func TestWatchResponsesHaveSSEHeadersAndARetryInterval(t *testing.T) {
 	}
 }
 
-// An invalid request gets an error status instead of a stream.
+// A request for a watch or a session's events gets an error instead of a stream: 400 for an invalid parameter, path or
+// session ID, 413 for too many paths, and 410 for an unknown session.
 func TestWatchRefusals(t *testing.T) {
 	tier.Race(t)
 	w := start(t)
@@ -171,7 +172,8 @@ func TestStreamsBeyondTheLimitAreRejectedUntilOneCloses(t *testing.T) {
 	two.wantEvents(message(1, "NodeCreated /b"))
 }
 
-// With include=data, events carry the znode's data, unless a later transaction has replaced it.
+// With include=data, watch events carry the znode's data and version, with binary data in base64. If a later
+// transaction has replaced the data, a replayed event is marked as superseded instead.
 func TestWatchData(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil)
@@ -200,7 +202,8 @@ func TestWatchData(t *testing.T) {
 		`message 4 {"zxid":4,"events":[{"type":"NodeCreated","path":"/a","data":"new","encoding":"utf8","version":0}]}`)
 }
 
-// The message is large enough to count against the streams' memory budget.
+// A value of 300 kB reaches 20 live watches, a replay and an initial state in full. The message is large enough to
+// count against the streams' memory budget.
 func TestLargeDataReachesEveryWatcherIntact(t *testing.T) {
 	tier.Slow(t)
 	w := newStreamServer(t, nil)
@@ -224,6 +227,8 @@ func TestLargeDataReachesEveryWatcherIntact(t *testing.T) {
 	}
 }
 
+// GET /v1/streams lists open watch and session streams with only the paths that the caller may read. A watch without
+// any readable path is counted but not listed, and closed streams disappear.
 func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 	tier.Race(t)
 	s, _ := startWithVault(t)

@@ -43,6 +43,7 @@ func TestAnIdleStreamSendsBookmarks(t *testing.T) {
 	})
 }
 
+// The server ends each watch stream cleanly, with a bookmark, after a random time between 30 minutes and an hour.
 func TestStreamLifetimeIsLimitedAndJittered(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -156,7 +157,7 @@ func TestStuckStreamClientsAreDisconnected(t *testing.T) {
 			}
 		}
 		if n, _ := w.Hub.Streams(); n != 1 {
-			t.Errorf("%d streams remain, want 1", n)
+			t.Errorf("%d streams remain after the write timeout, want only the one that is read", n)
 		}
 	})
 }
@@ -250,7 +251,7 @@ func TestChangeDuringAResetFollowsAsANormalMessage(t *testing.T) {
 			message(now.Zxid+1, "NodeDataChanged /a"),
 		} {
 			if got, err := e.next(); err != nil || got.String() != want {
-				t.Fatalf("got %s (%v), want %s", got, err, want)
+				t.Fatalf("the next event is %s (%v), want %s", got, err, want)
 			}
 		}
 		_ = conn.Close()
@@ -274,7 +275,7 @@ func TestConcurrentInitialStatesAreLimited(t *testing.T) {
 			t.Errorf("the stream sent %s, want a state event with the new data length 1", e)
 		}
 		if waited := time.Since(begun); waited < 10*time.Second || waited > 11*time.Second {
-			t.Errorf("the turn came after %s, want 10s to 11s", waited)
+			t.Errorf("the waiting stream got its initial state after %s, want 10s to 11s", waited)
 		}
 		c.wantEvents(mark("open", 2))
 		w.do("set /a z")
@@ -329,6 +330,8 @@ func TestManyIdleStreams(t *testing.T) {
 	})
 }
 
+// While one watch stream on an HTTP/2 connection is not read, 100 others on that connection get every change. The
+// server aborts the unread stream, and keeps the others although they are idle for longer than the write timeout.
 func TestStuckHTTP2StreamDoesNotBlockItsConnection(t *testing.T) {
 	tier.Slow(t)
 	w := newStreamServer(t, nil, func(c *apitest.Config) {

@@ -145,7 +145,7 @@ func checkStalledStreamIsCutOff(t *testing.T, w *streamServer, stalled *eventRea
 		if streams, _ := w.Hub.Streams(); streams == 1 {
 			break
 		} else if time.Now().After(limit) {
-			t.Fatalf("%d streams are open, want 1", streams)
+			t.Fatalf("%d streams are open long after the write timeout, want only the one that is read", streams)
 		}
 	}
 	for i, want := range sent {
@@ -201,7 +201,7 @@ func TestAnHTTP10StreamReceivesNoChunks(t *testing.T) {
 	}
 }
 
-// slowUsers is a users file that takes until release is closed to compare a password with a hash that is marked as slow.
+// slowUsers is a users file whose password comparison blocks until release is closed if the hash is marked as slow.
 type slowUsers struct {
 	editableUsers
 	comparing chan struct{} // receives a value when such a comparison begins
@@ -219,8 +219,9 @@ func (u *slowUsers) Fits(hash, password string) bool {
 	return u.editableUsers.Fits(hash, password)
 }
 
-// While the slow password check runs, the user's stream gets no events and another stream gets them all. The user's
-// stream then ends with a bookmark.
+// A user's password changes in the users file, and checking the stream's password against the new hash is slow.
+// Meanwhile, that user's stream gets no events and another stream gets them all. The user's stream then ends with a
+// bookmark.
 func TestAChangedPasswordEndsAStreamWithoutDelayingOthers(t *testing.T) {
 	tier.Race(t)
 	file := &slowUsers{comparing: make(chan struct{}, 1), release: make(chan struct{})}

@@ -53,6 +53,8 @@ func shape(s *znode.State, path string) string {
 	return b.String()
 }
 
+// Importing an export, at another path or on another server, reproduces the data, modes, TTLs and sequence counters.
+// Ephemeral znodes are skipped.
 func TestImportReproducesAnExportedTree(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)
@@ -62,7 +64,7 @@ func TestImportReproducesAnExportedTree(t *testing.T) {
 		t.Errorf("the import skipped %v, want [/copy/q/mine]", l.SkippedPaths)
 	}
 	if got, want := shape(s.state(), "/copy"), shape(s.state(), "/app"); got != want {
-		t.Errorf("loaded:\n%swant:\n%s", got, want)
+		t.Errorf("the imported copy is\n%swant:\n%s", got, want)
 	}
 	// The copy continues with the same sequence number as the original.
 	s.do("POST /v1/znodes/copy/q/n-?mode=persistent_sequential").is(201).has("Location", "/v1/znodes/copy/q/n-0000000004")
@@ -71,10 +73,12 @@ func TestImportReproducesAnExportedTree(t *testing.T) {
 	other := start(t)
 	other.do(put("", s.do("GET /v1/tree?include=data").body)).wantImportCounts("19 0 1 0 1 21")
 	if got, want := shape(other.state(), "/"), shape(s.state(), "/"); got != want {
-		t.Errorf("loaded:\n%swant:\n%s", got, want)
+		t.Errorf("the tree imported on another server is\n%swant:\n%s", got, want)
 	}
 }
 
+// Repeating an import changes nothing if the znodes are the same, and recreates missing ones. It overwrites different
+// data only with replace=true, and even then leaves a znode of another mode alone.
 func TestRepeatedImportOverwritesOnlyWithReplace(t *testing.T) {
 	s := start(t)
 	tree := []string{leaf("/a", "one"), leaf("/a/b", "two"), leaf("/a/b/c", ""), leaf("/a/d", "four")}
@@ -82,7 +86,7 @@ func TestRepeatedImportOverwritesOnlyWithReplace(t *testing.T) {
 	zxid := s.state().Zxid
 	s.do(put("/x", tree...)).wantImportCounts("0 0 4 0 0 4")
 	if now := s.state().Zxid; now != zxid {
-		t.Errorf("an identical import moved the zxid from %d to %d", zxid, now)
+		t.Errorf("an identical import moved the zxid from %d to %d, want it unchanged", zxid, now)
 	}
 	s.do("PUT /v1/znodes/x/b\n\nother").is(200)
 	s.do("DELETE /v1/znodes/x/b/c").is(204)
@@ -136,7 +140,8 @@ func TestImportSkipsEphemeralsAndTheirDescendants(t *testing.T) {
 	}
 }
 
-// The error names the line. Earlier lines are imported, and later ones are not.
+// An import with a malformed, misplaced or oversized line fails with an error that names the line. Earlier lines are
+// imported, and later ones are not.
 func TestImportStopsAtAnInvalidLine(t *testing.T) {
 	stat := `{"version":0,"cversion":0,"aversion":0,"czxid":1,"mzxid":1,"pzxid":1,"ctime":1,"mtime":1,"ephemeral_owner":"","data_length":0,"num_children":0}`
 	long := `{"path":"/a/b","mode":"persistent","data":"` + strings.Repeat("x", httpapi.MaxTreeLineBytes) + `"}`
@@ -200,6 +205,8 @@ func TestImportStopsAtAnInvalidLine(t *testing.T) {
 	}
 }
 
+// An import with an empty body or an invalid path, parameter or header gets 400, and one in an unknown session gets
+// 410. Neither creates the target. A line that would be too deep below the target gets 400 too.
 func TestInvalidImportRequestsAreRejected(t *testing.T) {
 	s := start(t)
 	for request, want := range map[string]struct {
@@ -240,6 +247,8 @@ func (c *truncatedBody) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// An import whose upload breaks off leaves a part of the tree. Repeating it creates the remaining znodes and yields a
+// complete copy.
 func TestInterruptedImportCanBeRepeated(t *testing.T) {
 	s := start(t)
 	createChildren(s, 2000, 10)
@@ -350,6 +359,8 @@ func TestOnlyTheSuperuserMayImportVersionsAndTimes(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nIf-Match: \"7.9002\"\n\nx").is(200).has("ETag", `"8.9002"`)
 }
 
+// An import accepts its lines in any order in which parents precede their children, such as sorted, level by level, or
+// with lines appended to an export.
 func TestImportAcceptsAnyOrderWithParentsFirst(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)

@@ -77,7 +77,8 @@ func (a testResponse) tree() (lines []wire.TreeLine) {
 	return lines
 }
 
-// Each line has the znode's mode, TTL, sequence counter and stat. Data is included only on request.
+// GET /v1/tree lists a subtree depth first, down to the requested depth. Each line has the znode's mode, TTL, sequence
+// counter and stat. Data is included only on request.
 func TestExportListsParentsFirstUpToTheDepth(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)
@@ -96,7 +97,7 @@ func TestExportListsParentsFirstUpToTheDepth(t *testing.T) {
 		"/app/q/n-0000000001/deep persistent 0 0  utf8", "/app/q x persistent 0 0 beside /app/q utf8", "/app/ttl persistent_with_ttl 60000 0  utf8",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
-		t.Errorf("lines:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("the export of /app is\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	for request, lines := range map[string]int{
 		"GET /v1/tree": 11, "GET /v1/tree/": 11, "GET /v1/tree/app?depth=0": 1, "GET /v1/tree/app?depth=1": 6, "GET /v1/tree/app?depth=2": 8,
@@ -131,6 +132,8 @@ func TestTreeCountReportsDescendantsAndBytes(t *testing.T) {
 	}
 }
 
+// GET /v1/tree gets 404 for a missing znode, 400 for an invalid path, parameter, header or body, and 410 for an unknown
+// session. DELETE on that route gets 405.
 func TestInvalidExportRequestsAreRejected(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)
@@ -273,10 +276,12 @@ func TestShutdownAbortsExports(t *testing.T) {
 	defer res.Body.Close()
 	s.api.EndStreams()
 	if b, err := io.ReadAll(res.Body); err == nil {
-		t.Errorf("read %d bytes and the trailer %v, want a read error", len(b), res.Trailer)
+		t.Errorf("after the shutdown, the export delivered %d bytes and the trailer %v, want a read error", len(b), res.Trailer)
 	}
 }
 
+// While MaxTreeReads exports are in flight, another one gets 429, but a count still works. An export is admitted again
+// after the others have disconnected.
 func TestConcurrentExportsAreLimited(t *testing.T) {
 	s := start(t)
 	createChildren(s, 40, 1<<20)

@@ -88,7 +88,8 @@ func TestShutdownEndsImports(t *testing.T) {
 	}
 }
 
-// Exports and imports rely on trailers, deadlines and early rejections, which HTTP/2 implements differently.
+// Over HTTP/2, an export ends with its trailer and can be imported, and an import with an invalid line or a stalled
+// body gets 400. These rely on trailers, deadlines and early rejections, which HTTP/2 implements differently.
 func TestExportAndImportWorkOverHTTP2(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 3 * time.Second })
