@@ -215,6 +215,8 @@ func TestASystemSuspendExpiresTTLsButNotStoredOutcomes(t *testing.T) {
 	}
 }
 
+// The clock of an idle single member is set back by a minute, a znode with a TTL of 20 seconds is created, and the
+// clock is corrected. The znode expires after 20 real seconds, not at the forward jump.
 func TestCorrectingASlowClockDoesNotShortenTTLsInAnIdleCluster(t *testing.T) {
 	const ttl = 20 * time.Second
 	withReapersOn(t, 1, func(t *testing.T, c *reaperCluster) {

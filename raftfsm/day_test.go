@@ -324,7 +324,7 @@ func (w *dayWriter) read() {
 	}
 	s, err := linearizable(w.d.t, w.d.Cluster, i, time.Second)
 	if err == nil && data(s, w.at) != fmt.Sprint(w.sets) {
-		w.d.t.Errorf("after %s was set to %d, a linearizable read returned %s", w.at, w.sets, data(s, w.at))
+		w.d.t.Errorf("after %s was set to %d, a linearizable read returned %s, want the value that was set", w.at, w.sets, data(s, w.at))
 	}
 }
 

@@ -9,8 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Decoded commands are released after they are applied. Commands of decreasing size must leave no references in the
-// reused buffers.
+// The FSM reuses its decoding buffers, which must not keep applied commands in memory. Each entry ends with a large
+// value and has one op, transaction or command fewer than the entry before, so it does not overwrite the previous large
+// value. The heap may grow by at most a quarter of the values' total size.
 func TestAppliedCommandsAreReleased(t *testing.T) {
 	const entries, size = 32, 1 << 18
 	big := znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, strings.Repeat("x", size))}}

@@ -127,8 +127,8 @@ func TestAProposalInAStaleEntryOfAKnownTermIsRequeued(t *testing.T) {
 	}
 }
 
-// The state published after an entry is byte-identical however the entries are batched. An entry without commands does
-// not advance the state's time.
+// The same 60 entries produce a byte-identical state whether they are applied one at a time or in random batches. An
+// entry without commands does not advance the state's time.
 func TestBatchingDoesNotAffectTheState(t *testing.T) {
 	var logs []*raft.Log
 	body := func(i int) []byte {
@@ -162,7 +162,7 @@ func TestBatchingDoesNotAffectTheState(t *testing.T) {
 			}
 		}
 		if a, b := encoded(t, n1.progress.latest.Load().state), encoded(t, n2.progress.latest.Load().state); !bytes.Equal(a, b) {
-			t.Fatalf("round %d: states differ:\n%x\n%x", round, a, b)
+			t.Fatalf("round %d: the state after random batches is\n%x\nwant the state after single entries:\n%x", round, b, a)
 		}
 	}
 	// An entry that changes nothing does not change the state's time either. Members at one zxid therefore have identical
@@ -170,7 +170,7 @@ func TestBatchingDoesNotAffectTheState(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 77)})
 	if got := n.progress.latest.Load().state.Time; got != 0 {
-		t.Errorf("time %d after an entry that changed nothing, want 0", got)
+		t.Errorf("after an entry without commands, the state's time is %d, want 0", got)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	}
 	const golden = "686f6c74736e617001" + "0102030405060708" + "1112131415161718" // magic and version, index, term
 	if got := hex.EncodeToString(b.Bytes()[:snapshotHeaderSize]); got != golden {
-		t.Errorf("head %s\nwant %s", got, golden)
+		t.Errorf("the snapshot header is %s, want %s", got, golden)
 	}
 	got, err := readSnapshot(bytes.NewReader(b.Bytes()))
 	if err != nil || got.index != v.index || got.term != v.term || !bytes.Equal(encoded(t, got.state), encoded(t, v.state)) {
@@ -222,7 +222,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 }
 
 // Restore installs the snapshot's state, index and term. A proposal that was already sent to the leader ends, and an
-// unsent one keeps waiting.
+// unsent one keeps waiting. After one more entry, the restored FSM and the original one have identical states.
 func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(7, 3, 3, 42, (&command.Command{Txns: []znode.Txn{*putTxn("x")}}).Append(nil))})
@@ -243,7 +243,7 @@ func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 	g.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
 	f.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
 	if !bytes.Equal(encoded(t, n.progress.latest.Load().state), encoded(t, m.progress.latest.Load().state)) {
-		t.Error("states differ after the next entry")
+		t.Error("after the next entry, the restored state differs from the original, want identical states")
 	}
 }
 

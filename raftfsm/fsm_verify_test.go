@@ -10,8 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A bit flips in a follower's znode data. Only that member stops, with ErrDamagedState, and a restart restores the
-// data.
+// A bit flips in the znode data in a follower's memory. The periodic scan of the state, or the writing of a snapshot,
+// detects it. Only that member stops, with ErrDamagedState, and a restart restores the data.
 func TestAMemberWithDamagedMemoryStops(t *testing.T) {
 	for name, cfg := range map[string]raftfsmtest.Config{
 		"found by the scan":     {DigestEvery: round},

@@ -21,10 +21,12 @@ func (w *faultCluster) checkUndisturbed(term uint64) {
 		w.t.Errorf("a member logged a health problem, want none")
 	}
 	if now := w.Node(0).Status().Term; now != term {
-		w.t.Errorf("term = %d, want %d", now, term)
+		w.t.Errorf("the term is %d, want it to stay %d", now, term)
 	}
 }
 
+// All members get slow syncs, a slow Apply, slow snapshots or too little disk space while clients write. After 30
+// seconds a delete still succeeds, no member has logged a health problem, and the term is unchanged.
 func TestAnEqualSlowdownOfAllMembersCausesNoAlertOrElection(t *testing.T) {
 	tier.Slow(t)
 	for name, slow := range map[string]func(w *faultCluster, i int){
@@ -52,6 +54,8 @@ func TestAnEqualSlowdownOfAllMembersCausesNoAlertOrElection(t *testing.T) {
 	}
 }
 
+// The leader dies during writes, with syncs that take up to a second on every disk. A write through a surviving member
+// succeeds, and no member logs that it makes no progress.
 func TestAnElectionMakesNoSurvivorUnhealthy(t *testing.T) {
 	for _, sync := range []time.Duration{0, 250 * time.Millisecond, time.Second} {
 		t.Run(sync.String(), func(t *testing.T) {
@@ -121,7 +125,7 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 		_, renewErr := w.keepalive(h, sick, time.Minute)
 		for _, err := range []error{writeErr, readErr, renewErr} {
 			if !errors.Is(err, command.ErrSick) || !command.NotDone(err) || time.Since(begun) > 100*time.Millisecond {
-				t.Errorf("error = %v after %v, want ErrSick at once", err, time.Since(begun))
+				t.Errorf("a write, read or renewal on the sick member returned %v after %v, want ErrSick at once", err, time.Since(begun))
 			}
 		}
 		if _, err := w.Node(sick).State(); err != nil {
@@ -129,7 +133,7 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 		}
 		w.Eventually("the log has the stack", func() bool { return w.Logged("delayedApply.Publish") })
 		if err := w.Node(leader).Transfer(t.Context(), w.Name(sick)); err == nil {
-			t.Errorf("Transfer() to the sick member succeeded")
+			t.Errorf("Transfer() to the sick member succeeded, want an error")
 		}
 		w.wantEndBetween(h, begun, begun.Add(h.timeout+grace))
 	})
@@ -154,6 +158,8 @@ func TestASingleMemberWithAStuckApplyReportsAStallUntilItRecovers(t *testing.T) 
 	})
 }
 
+// If appends fail on the disks of both followers, the leader reports the level Stalled with CauseNoQuorum. All members
+// become healthy once the disks are repaired.
 func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
@@ -224,6 +230,8 @@ func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
 	}
 }
 
+// A client keeps renewing a session with a two-second timeout through the followers. If the leader's Apply gets stuck,
+// or the followers can no longer connect to the leader, another member takes over and the session does not expire.
 func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
 	for name, inject := range map[string]func(w *faultCluster, leader int){
 		"stuck apply": func(w *faultCluster, leader int) { w.applyDelay[leader].Store(int64(time.Hour)) },
@@ -251,6 +259,8 @@ func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
 	}
 }
 
+// The leader's Apply is stuck, and its requests to transfer leadership are blocked. It logs that it stops its
+// heartbeats. Within healthBound, another member leads and a write succeeds.
 func TestASickLeaderStopsItsHeartbeatsIfItCannotTransferLeadership(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.WaitLeader(), w.Followers()
@@ -266,6 +276,7 @@ func TestASickLeaderStopsItsHeartbeatsIfItCannotTransferLeadership(t *testing.T)
 	})
 }
 
+// One follower's Apply is stuck when the leader crashes. The other, healthy follower wins the election.
 func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.WaitLeader(), w.Followers()
@@ -335,8 +346,8 @@ func TestWritesResumeAfterALeaderWithAHungDiskLosesItsQuorum(t *testing.T) {
 	})
 }
 
-// Only a quorum of voters is running, and some or all of their disks stall. Renewals keep succeeding, and no election
-// starts. Renewals and linearizable reads need no disk, and no other leader could exist.
+// Only a quorum of voters is running, and some or all of their disks stall. Session renewals, which need no disk, keep
+// succeeding. No election starts, because no other member could do better as the leader.
 func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 	tier.Slow(t)
 	const stall = 25 * time.Second

@@ -18,7 +18,9 @@ func (w *faultCluster) reportsStuckLeader() bool {
 	return slices.ContainsFunc(w.Failures(), func(f background.Failure) bool { return f.Name == "leading" })
 }
 
-// Writes resume, the stuck leader is reported as a failure, and the log contains the reason and the goroutine stacks.
+// A leader is stuck: an internal fault keeps it from adding entries to its log. It resigns, and a write through another
+// member succeeds within healthBound. The task "leading" reports a failure, and the server log contains the reason and
+// the goroutine stacks.
 func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 	// Each function leaves a stuck leader, which is either the first or the second member that it is given.
 	for name, inject := range map[string]func(w *faultCluster, leader, second, third int){
@@ -94,6 +96,9 @@ func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 	})
 }
 
+// A member's outbox is blocked, so it can neither add entries as the leader nor forward writes after it resigns. It
+// reports the level Sick with CauseLeaderStuck, later asks for a restart, and blames neither its successor nor the
+// network. Once the outbox is unblocked, it is healthy and accepts a write.
 func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		stuck := w.Followers()[0]
@@ -111,7 +116,7 @@ func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
 			t.Errorf("Health() = %#v, want a member that needs a restart", h)
 		}
 		if w.Logged("asked the leader to hand over") || w.Logged("task=forwarding") {
-			t.Error("the member blamed its successor or the network")
+			t.Error("the member asked its successor to hand over or logged a forwarding failure, want neither")
 		}
 		unblock()
 		w.waitUntil(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
@@ -133,6 +138,8 @@ func TestAFormerLeaderThatCanForwardKeepsItsClients(t *testing.T) {
 	})
 }
 
+// The only member cannot add log entries. Its health shows CauseLeaderStuck, and after about 20 heartbeat timeouts also
+// NeedsRestart. It becomes healthy when it can add entries again.
 func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
 		unblock := raftfsm.BlockOutbox(w.Node(0))

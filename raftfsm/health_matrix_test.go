@@ -202,8 +202,9 @@ func matrixFaults() []matrixFault {
 
 // The leader, a follower or an observer gets one fault of its disk, Apply, clock or links. Writes must succeed again
 // within healthBound, a client that moves to another member keeps its session and sees new writes, and all members
-// recover when the fault ends. Benign faults cause no election. A leader's links fail towards all members, and those of
-// other members only towards the leader.
+// recover when the fault ends. A member with a hung or full disk or a stuck Apply reports itself as sick, with that
+// cause. Benign faults cause no election. A leader's links fail towards all members, and those of other members only
+// towards the leader.
 func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
 	tier.Slow(t)
 	for _, role := range []string{"leader", "follower", "observer"} {
@@ -260,7 +261,7 @@ func (w *faultCluster) checkFault(fault matrixFault, victim, bystander int, peer
 	settled := w.Node(bystander).Status().Term
 	time.Sleep(time.Until(deadline.Add(waiter.timeout + grace)))
 	if !w.ended(waiter.owner).IsZero() {
-		t.Errorf("the waiter's session expired")
+		t.Errorf("the waiter's session expired although it was being renewed")
 	}
 	if h := w.Node(bystander).Health(); h.Level != command.Healthy {
 		t.Errorf("the bystander's health = %v, want healthy", h)
@@ -269,13 +270,13 @@ func (w *faultCluster) checkFault(fault matrixFault, victim, bystander int, peer
 		t.Errorf("the term went from %d through %d to %d, want no election after the recovery, and none at all for a benign fault", term, settled, now)
 	}
 	if fault.benign && w.Logged("makes no progress") {
-		t.Errorf("a member reported a lack of progress")
+		t.Errorf("a member logged a lack of progress, want no such report for a benign fault")
 	}
 	w.removeFaults()
 	w.waitUntil(time.Now().Add(2*hungSync+healthBound), "all members recover", w.allHealthy)
 	ctx, cancel := context.WithTimeout(t.Context(), healthBound)
 	defer cancel()
 	if _, err := w.Node(victim).Linearizable(ctx); err != nil {
-		t.Errorf("Linearizable() on the recovered member = %v", err)
+		t.Errorf("Linearizable() on the recovered member = %v, want nil", err)
 	}
 }

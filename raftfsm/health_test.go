@@ -41,6 +41,8 @@ func TestAMemberStaysHealthyWhileItReceivesOrRestoresASnapshot(t *testing.T) {
 	}
 }
 
+// A follower stores and applies nothing, although its probes of the leader show that entries are being committed. Its
+// health level becomes Sick within five seconds and stays so.
 func TestAMemberThatReceivesNothingIsSickWithinFiveSeconds(t *testing.T) {
 	levels, times := runJudge(time.Minute, func(time.Duration, uint64, *observation) {})
 	if len(levels) != 1 || levels[0] != command.Sick || times[0] > 5*time.Second {
@@ -76,15 +78,15 @@ func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 }
 
 // A member's pace is its longest recent wait for the disk. It stays steady between slow syncs, and drops to zero when
-// the member is idle. The leader's limit for its own disk depends on it, so a gap would depose a leader that is no
-// slower.
+// the member is idle. Members compare their own waits with the pace of the others, so a pace that dipped between syncs
+// would make an equally slow member look stalled.
 func TestThePaceIsTheLongestRecentWait(t *testing.T) {
 	const sync, busyFor = time.Second, time.Minute
 	j := newJudge(DefaultHeartbeat)
 	j.observe(healthTick, observation{storeWait: 2 * sync})
 	for j.now < busyFor {
 		if j.observe(healthTick, observation{storeWait: j.now % sync}); j.pace < sync-healthTick {
-			t.Fatalf("pace = %v after %v, although every sync takes %v", j.pace, j.now, sync)
+			t.Fatalf("pace = %v after %v, want about %v, the duration of every sync", j.pace, j.now, sync)
 		}
 	}
 	for j.now <= busyFor+j.beats(paceBeats) {
@@ -110,7 +112,8 @@ func TestAnAppendThatWaitsForTheJournalIsNoStallOnEquallySlowDisks(t *testing.T)
 	}
 }
 
-// A leader counts as stuck only if it should add an entry and no wait explains why it does not.
+// A leader that should add a log entry and does nothing for a minute gets the verdict CauseLeaderStuck. It does not get
+// that verdict if no entry is due, if it waits for its disk, its followers or Apply, or if it makes any other progress.
 func TestALeaderIsStuckOnlyIfItWaitsForNothing(t *testing.T) {
 	for _, tt := range []struct {
 		name  string

@@ -22,6 +22,8 @@ func (w *faultCluster) loseLargePackets(victim int, peers ...int) {
 	}
 }
 
+// Only the leader has a slow disk, a slow Apply, slow links, or links that lose large packets. Within ten seconds
+// another member leads and writes are fast again. No further election follows.
 func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 	tier.Slow(t)
 	for name, inject := range map[string]func(w *faultCluster, leader int, followers []int){
@@ -44,7 +46,7 @@ func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 		"large forwarded write lost": func(w *faultCluster, leader int, followers []int) {
 			w.loseLargePackets(leader, followers...)
 			if !w.succeeds(followers[0], 9*time.Second, largeWrite(30_000)) {
-				w.t.Error("the large write failed")
+				w.t.Error("the large write through a follower did not succeed within 9s")
 			}
 		},
 	} {
@@ -64,7 +66,7 @@ func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 					term := w.Node(followers[0]).Status().Term
 					time.Sleep(10 * time.Second)
 					if now := w.Node(followers[0]).Status().Term; now != term {
-						t.Errorf("the term rose again, from %d to %d", term, now)
+						t.Errorf("after the change of leader, the term rose from %d to %d, want no further election", term, now)
 					}
 				})
 			})
@@ -72,6 +74,8 @@ func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 	}
 }
 
+// The leader commits slowly, but the followers could not form a faster quorum: their disks or links have the same
+// fault, or they cannot reach each other. No election starts.
 func TestASlowLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
 	for name, inject := range map[string]func(w *faultCluster, leader, a, b int){
 		"all appends take long": func(w *faultCluster, _, _, _ int) {
@@ -126,8 +130,9 @@ func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
 	})
 }
 
-// The leader's large packets are lost, so it cannot commit. A delete must still succeed in time. If only one follower
-// is healthy, the leader tries to hand over to that one.
+// The leader's large packets are lost, so it cannot commit. One or both followers have also just restarted or are low
+// on disk space. A delete through a follower must still succeed in time. If only one follower is healthy, the leader
+// tries to transfer leadership to that one.
 func TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace(t *testing.T) {
 	restart := func(w *faultCluster, i int) { w.Restart(i) }
 	lowSpace := func(w *faultCluster, i int) { w.Disk(i).SetFree(1) }
@@ -152,7 +157,7 @@ func TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace(t *testing.T)
 				}
 				// A member that is low on space may win the election, and then accepts only deletes.
 				if _, err := w.proposeOp(followers[1], tt.limit, znode.DeleteOp(path("/probe"))); err != nil {
-					t.Fatalf("no delete within %v: %v\n%s", tt.limit, err, w.Describe())
+					t.Fatalf("a delete with a timeout of %v returned %v, want nil\n%s", tt.limit, err, w.Describe())
 				}
 				// No follower can receive the large entry, so the log names the chosen one in the handover's error.
 				if healthy := w.Name(followers[1]); len(tt.faults) == 1 && !w.Logged(healthy+`\" did not take over`) {
@@ -353,8 +358,9 @@ func TestALossyLinkCausesNoElectionIfNoBetterLeaderIsAvailable(t *testing.T) {
 	}
 }
 
-// Large packets from one follower to the leader are lost, and leadership must remain stable. The follower receives the
-// whole log, so the leader could hand over to it. That would only move the bad link under the new leader.
+// Large packets from one follower to the leader are lost, and the other follower is low on disk space. No election
+// starts while all members send large writes. The first follower receives the whole log and could take over, but the
+// bad link would then affect the new leader.
 func TestAFollowerDoesNotReplaceALeaderThatHasAQuorum(t *testing.T) {
 	tier.Slow(t)
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {

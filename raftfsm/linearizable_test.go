@@ -292,7 +292,8 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 }
 
 // For several seeds, concurrent clients read and write during random faults. The Porcupine checker must find the
-// recorded operations linearizable.
+// recorded operations linearizable. Between faults, a repaired majority must accept a write, and the members' final
+// states must agree.
 func TestOperationsDuringRandomFaultsAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -343,7 +344,8 @@ func explain(ops []porcupine.Operation) string {
 	return b.String()
 }
 
-// The checker must detect violations: reads without a read index are eventually stale.
+// This test validates the linearizability check itself. If the clients read a member's local state instead of using a
+// read index, the checker must report a violation for at least one of 50 seeds.
 func TestTheLinearizabilityCheckerDetectsStaleReads(t *testing.T) {
 	tier.Slow(t)
 	const most = 50
@@ -385,7 +387,7 @@ func TestTheModelAcceptsOnlyLinearizableHistories(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if got := porcupine.CheckOperations(model(), tt.ops); got != tt.want {
-			t.Errorf("%s: linearizable %t, want %t", tt.name, got, tt.want)
+			t.Errorf("%s: CheckOperations() = %t, want %t", tt.name, got, tt.want)
 		}
 	}
 }

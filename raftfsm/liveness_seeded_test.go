@@ -19,9 +19,9 @@ import (
 // selfRepairLimit is how long after the end of all faults a write must succeed.
 const selfRepairLimit = 40 * time.Second
 
-// Random faults strike during leadership transfers, removals, demotions and restores. Afterwards writes resume, and
-// each voter can be made the leader. Running members are never restarted, because that would hide a fault that is only
-// in memory.
+// Random faults strike during leadership transfers, removals, demotions and restores. Afterwards writes resume, each
+// voter can be made the leader, and no leader has logged that it was stuck. Running members are never restarted,
+// because that would hide a fault that is only in memory.
 func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 	tier.Slow(t)
 	var longest time.Duration
@@ -180,9 +180,10 @@ func (m maintenance) awaitAllVoters() {
 	})
 }
 
-// Writes through the majority must succeed, and a session that is renewed there must survive. A bare majority keeps
-// sound links among its members, and disks that are no worse than all others. Everything else may fail, and is never
-// repaired. In seeds 43 and 51, the leader is cut off from some voters and cannot commit with the rest.
+// A bare majority of the voters keeps working links among its members, and disks that are no worse than all others. The
+// other members and links get random faults that are never repaired. Writes through the majority must succeed, and a
+// session that is renewed there must survive. In seeds 43 and 51, the leader is cut off from some voters and cannot
+// commit with the rest.
 func TestAHealthyMajorityWritesDespiteAllOtherFaults(t *testing.T) {
 	tier.Slow(t)
 	seeds := tier.Seeds(t, 4)
@@ -207,7 +208,7 @@ func TestAHealthyMajorityWritesDespiteAllOtherFaults(t *testing.T) {
 				m.breakAllBut(sound, byRole)
 				m.checkWrites(sound, selfRepairLimit+stall+40*sync, 2*healthBound+10*sync)
 				if !w.ended(h.owner).IsZero() {
-					t.Errorf("the session expired\n%s%s", w.Describe(), w.describeHealth())
+					t.Errorf("the session expired although it was renewed through the majority\n%s%s", w.Describe(), w.describeHealth())
 				}
 			})
 		})

@@ -33,7 +33,7 @@ func writeEntries(t *testing.T, c *raftfsmtest.Cluster, i, count int) {
 func requireWrite(t *testing.T, c *raftfsmtest.Cluster, i int, limit time.Duration) {
 	t.Helper()
 	if _, err := propose(t, c, i, limit, znode.PutOp(path("/probe"), "x")); err != nil {
-		t.Fatalf("no write through %s within %v: %v\n%s", c.Name(i), limit, err, c.Describe())
+		t.Fatalf("a write through %s with a timeout of %v returned %v, want nil\n%s", c.Name(i), limit, err, c.Describe())
 	}
 }
 
@@ -47,6 +47,8 @@ func requireCatchUp(t *testing.T, c *raftfsmtest.Cluster, follower, leader int, 
 	}
 }
 
+// The sender or the receiver of a snapshot freezes, as if by SIGSTOP, at the start, middle or end of the transfer. A
+// write through the third member still succeeds within recoveryLimit, and all members converge after the freeze ends.
 func TestClusterSurvivesAFreezeDuringASnapshotTransfer(t *testing.T) {
 	for name, side := range map[string]raftfsmtest.Side{"sender": raftfsmtest.Sender, "receiver": raftfsmtest.Receiver} {
 		for _, fraction := range []float64{0, 0.5, 1} {
@@ -57,7 +59,7 @@ func TestClusterSurvivesAFreezeDuringASnapshotTransfer(t *testing.T) {
 					writeEntries(t, c, leader, 300)
 					frozen := c.FreezeInSnapshot(side, fraction)
 					c.Start(behind)
-					c.Eventually("the freeze", frozen.Fired)
+					c.Eventually("the member freezes", frozen.Fired)
 					requireWrite(t, c, other, recoveryLimit)
 					c.Heal()
 					c.Converge()
@@ -68,7 +70,8 @@ func TestClusterSurvivesAFreezeDuringASnapshotTransfer(t *testing.T) {
 }
 
 // A follower that is short of disk space compacts the entries of an append whose response was lost. The leader then
-// repeats the append, which refers to entries that the follower no longer has.
+// repeats the append, which refers to entries that the follower no longer has. The follower must still catch up within
+// one heartbeat timeout, and can then form a quorum with the leader.
 func TestFollowerThatCompactedPastTheLeadersPositionCatchesUp(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, short, other := c.Leader(), c.Followers()[0], c.Followers()[1]
@@ -90,6 +93,8 @@ func TestFollowerThatCompactedPastTheLeadersPositionCatchesUp(t *testing.T) {
 	})
 }
 
+// A follower that was down for 3 or 22 seconds catches up within one heartbeat timeout of its restart, whether it needs
+// one entry or a snapshot. It can then form a quorum with the leader.
 func TestReturningMemberReplicatesWithinOneHeartbeat(t *testing.T) {
 	// A member that missed 300 entries needs a snapshot.
 	for _, missed := range []int{1, 300} {
@@ -117,7 +122,7 @@ func TestMemberThatDiedDuringASnapshotTransferReplicatesWithinOneHeartbeat(t *te
 		writeEntries(t, c, leader, 300)
 		frozen := c.FreezeInSnapshot(raftfsmtest.Receiver, 0.5)
 		c.Start(returning)
-		c.Eventually("the freeze", frozen.Fired)
+		c.Eventually("the receiver freezes", frozen.Fired)
 		c.Crash(returning)
 		time.Sleep(22 * time.Second)
 		c.Start(returning)
@@ -136,6 +141,8 @@ func TestFollowerWhoseDiskWasFullReplicatesWithinOneHeartbeat(t *testing.T) {
 	})
 }
 
+// Four transfers to a follower that lacks entries because its disk is full all fail. After each, a write succeeds
+// within recoveryLimit.
 func TestFailedLeadershipTransfersDoNotBlockWrites(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, full := c.Leader(), c.Followers()[0]
@@ -180,6 +187,7 @@ func TestStaleConnectionsDoNotDelayAnElection(t *testing.T) {
 	})
 }
 
+// More than MaxTrailingLogs entries trigger a snapshot, even though their total size is far below SnapshotBytes.
 func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 	tier.Slow(t)
 	// The entries add up to less than a quarter of SnapshotBytes.
@@ -187,7 +195,7 @@ func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 		for range raftfsm.MaxTrailingLogs + 100 {
 			mustPropose(t, c, 0, znode.PutOp(path("/colour"), "blue"))
 		}
-		c.Eventually("a snapshot", func() bool { return c.SnapshotIndex(0) > 0 })
+		c.Eventually("a snapshot exists", func() bool { return c.SnapshotIndex(0) > 0 })
 	})
 }
 
@@ -197,6 +205,6 @@ func TestSnapshotThatBecomesDueDuringAnotherIsTaken(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Disk(0).SlowSnapshots(10 * time.Second)
 		writeEntries(t, c, 0, 300)
-		c.Eventually("a snapshot of the whole log", func() bool { return c.SnapshotIndex(0) >= 300 })
+		c.Eventually("a snapshot covers the whole log", func() bool { return c.SnapshotIndex(0) >= 300 })
 	})
 }

@@ -121,7 +121,8 @@ func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 	})
 }
 
-// A member that is removed while partitioned cannot learn of the removal from its log.
+// A member that is removed while partitioned cannot learn of the removal from its log, but finds out once the partition
+// heals. From then on, even after a restart, it causes no election and writes through it fail.
 func TestAMemberRemovedDuringAPartitionLearnsOfItAndCausesNoElection(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		away := c.Followers()[0]
@@ -154,7 +155,8 @@ func TestAMemberRemovedDuringAPartitionLearnsOfItAndCausesNoElection(t *testing.
 	})
 }
 
-// Each concurrent addition either takes effect as requested, or is refused because another change is in progress.
+// Each concurrent addition either takes effect as requested, or is refused because another change is in progress. No
+// write fails or is lost meanwhile.
 func TestConcurrentAdditionsEitherTakeEffectOrAreRefused(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -201,7 +203,9 @@ func TestConcurrentAdditionsEitherTakeEffectOrAreRefused(t *testing.T) {
 	})
 }
 
-// A change is reported as applied, not applied or unknown. A definite result is never wrong.
+// The leader crashes or is isolated while a follower forwards an addition or a removal. If the call returns nil, the
+// change took effect, and if it returns ErrNoLeader, it did not. The only other allowed result is ErrUnknown. At least
+// half of the calls must succeed.
 func TestAMembershipChangeIsReportedCorrectlyIfTheLeaderFails(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		r := rand.New(rand.NewPCG(6, 1))
@@ -309,7 +313,8 @@ func TestTransferMovesLeadershipToTheRequestedVoter(t *testing.T) {
 	})
 }
 
-// Leadership is not transferred to a lagging member, because all clients would have to wait for it to catch up.
+// A transfer to a lagging member is refused, because all clients would have to wait for it to catch up. The same
+// transfer succeeds once the member has caught up.
 func TestLeadershipIsNotSentToAMemberThatLags(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -397,6 +402,8 @@ func TestOneOfTwoMembersChangesItsAddress(t *testing.T) {
 	})
 }
 
+// A leader whose disk is full when it appends a membership change stops with the disk's error. The other members then
+// accept a write.
 func TestALeaderThatCannotStoreItsConfigurationStops(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
@@ -412,6 +419,8 @@ func TestALeaderThatCannotStoreItsConfigurationStops(t *testing.T) {
 	})
 }
 
+// A follower whose disk is full during a membership change keeps running and still lists the old members. It catches up
+// once the disk has space again.
 func TestAFollowerThatCannotStoreAConfigurationKeepsRunning(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()
@@ -419,11 +428,11 @@ func TestAFollowerThatCannotStoreAConfigurationKeepsRunning(t *testing.T) {
 		full := (leader + 1) % 3
 		c.Disk(full).Break(raftfsmtest.ErrNoSpace)
 		if err := c.Node(leader).RemoveMember(t.Context(), c.Name(3)); err != nil {
-			t.Fatalf("RemoveMember() = %v", err)
+			t.Fatalf("RemoveMember() = %v, want nil", err)
 		}
 		time.Sleep(recoveryLimit)
 		if err := c.Fatal(full); err != nil {
-			t.Fatalf("the follower stopped: %v", err)
+			t.Fatalf("the follower stopped with %v, want it to keep running", err)
 		}
 		if got := len(c.Node(full).Status().Members); got != 4 {
 			t.Errorf("the follower lists %d members, want the 4 that it has stored", got)

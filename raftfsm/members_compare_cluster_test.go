@@ -58,8 +58,8 @@ func wantUp(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	}
 }
 
-// A follower with corrupt data is detected and stops, while the others continue. After a restart it detects the
-// divergence by itself.
+// A follower whose log was altered has a different state digest than the majority, and stops with ErrDiverged. The
+// other members keep accepting writes and comparing digests. After a restart, the follower stops again.
 func TestAFollowerWithADivergedStateStops(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
@@ -187,7 +187,8 @@ func TestAnIdleClusterComparesOnce(t *testing.T) {
 	})
 }
 
-// A single member also records digests in its log, and the next start is checked against them.
+// A single member records digests of its state in its log, and checks the replayed state against them after a restart.
+// With an intact log it keeps running. With an altered entry it stops with ErrDiverged.
 func TestASingleMemberStopsIfItsReplayedStateDiffers(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1, DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		z := mustPropose(t, c, 0, znode.PutOp(path("/a"), "right")).Zxid
@@ -205,8 +206,8 @@ func TestASingleMemberStopsIfItsReplayedStateDiffers(t *testing.T) {
 }
 
 // In a cluster without corruption, members are killed, partitioned and sent snapshots, leaders change, and sessions and
-// subtrees are created and deleted. No member is ever reported as diverged, and comparisons continue. The test has also
-// been run with 120 turns of one minute each, which mostly simulates idle Raft time.
+// subtrees are created and deleted. No member is ever reported as diverged, and the members keep comparing their state
+// digests.
 func TestNoMemberDivergesInAClusterWithoutCorruption(t *testing.T) {
 	tier.Slow(t)
 	const turns, turn = 48, 10 * time.Second

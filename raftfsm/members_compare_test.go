@@ -70,6 +70,8 @@ func TestStaleMarksAndUnknownDigestVersionsAreIgnored(t *testing.T) {
 	}
 }
 
+// The FSM keeps only its last MaxNotes state digests, and forgets them when it restores a snapshot. If the majority
+// then announces a different digest for an index from before the restore, the member does not stop.
 func TestRecordedDigestsAreBoundedAndClearedByARestore(t *testing.T) {
 	f, n, fatalErr := newHaltableFSM()
 	for i := uint64(1); i <= 3*MaxNotes; i++ {
@@ -95,7 +97,7 @@ func TestRecordedDigestsAreBoundedAndClearedByARestore(t *testing.T) {
 
 // A verdict is the command that announces the majority's state digest. A verdict that matches the member's state digest
 // is recorded. One that differs halts the member with ErrDiverged. A halted member applies nothing, completes no
-// proposals and takes no snapshot of its wrong state.
+// proposals, and neither takes nor restores a snapshot.
 func TestAMemberThatDiffersStops(t *testing.T) {
 	f, n, fatalErr := newHaltableFSM()
 	p := startAll(t, n.proposals, 1)[0]
@@ -148,8 +150,8 @@ func TestAMemberThatIsTooOldStops(t *testing.T) {
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, []byte{200})})
 }
 
-// Three of five voters must agree. Observers are queried but do not count. Without a majority, differing digests among
-// the voters are reported as a dispute.
+// majorityOf accepts a state digest only if three of the five voters report it, however many have responded. Observers
+// do not count. Without a majority, differing digests among the voters are reported as a dispute.
 func TestADigestNeedsAMajorityOfAllVoters(t *testing.T) {
 	a, b, c := stateDigest{1, 1, 5, 10}, stateDigest{1, 1, 5, 11}, stateDigest{1, 1, 5, 12}
 	voters := []string{"v1", "v2", "v3", "v4", "v5"}

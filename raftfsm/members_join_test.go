@@ -156,8 +156,9 @@ func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 	})
 }
 
-// The cluster stays available whenever a joining member fails, and promotes that member when it returns.
-func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
+// A joining member crashes or is cut off at one of several stages between its addition and its promotion. It stays a
+// non-voter while it is unreachable, no write fails, and it is promoted when it returns.
+func TestAJoiningMemberThatFailsIsPromotedWhenItReturns(t *testing.T) {
 	tier.Slow(t)
 	stages := []struct {
 		name   string
@@ -227,7 +228,8 @@ func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 	}
 }
 
-// A member that cannot keep up is not promoted, because writes would have to wait for it.
+// A joining member whose slow disk cannot keep up is not promoted to voter, because writes would have to wait for it.
+// It is promoted once its disk is fast again, and no write fails meanwhile.
 func TestPromotionWaitsUntilAMemberHasCaughtUp(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -324,7 +326,8 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 }
 
 // A member that is unaware of its removal and a member with an emptied disk form a quorum of the old configuration. The
-// emptied member has forgotten the removal, so it must not vote until it has caught up.
+// emptied member has forgotten the removal, so it must not vote: the two elect no leader and commit no write. After it
+// has been added again and has caught up, it votes normally and has the acknowledged data.
 func TestAWipedMemberDoesNotVoteForARemovedMember(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -408,13 +411,15 @@ func TestAFounderThatRejoinsWithAnEmptyDiskDoesNotElectItself(t *testing.T) {
 	})
 }
 
+// A member is added as a voter but does not start for 70 seconds, so the leader logs that its promotion is pending.
+// After the member starts and is promoted, no background task reports a failure.
 func TestAnOverduePromotionIsLoggedAndLeavesNoFailureOnceItCompletes(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.AddHost()
 		addMember(t, c, 0, c.Spec(i, true))
 		time.Sleep(70 * time.Second)
 		if !c.Logged(`error="it does not respond" task=role_change`) {
-			t.Error("the pending promotion is not reported")
+			t.Error("after 70 seconds, the log does not report the pending promotion")
 		}
 		c.Start(i)
 		waitVoter(c, i)

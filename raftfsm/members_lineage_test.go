@@ -62,7 +62,7 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 				time.Sleep(10 * time.Second)
 
 				if err := errors.Join(c.Fatal(0), c.Fatal(1), c.Fatal(2)); err != nil {
-					t.Fatalf("a member stopped: %v", err)
+					t.Fatalf("a member stopped with %v, want all to keep running", err)
 				}
 				mustPropose(t, c, 1, plainPut("/new/child"))
 				if _, err := c.Node(0).State(); !errors.Is(err, command.ErrOtherCluster) || !c.Logged("move its data directory aside") {
@@ -82,8 +82,9 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 	}
 }
 
-// After all voters restart with empty disks, an observer with the old data refuses local reads with ErrOtherCluster,
-// until the old voters return. A mere outage or a single new voter changes only its health.
+// After all voters restart with empty disks and form a new cluster, an observer with the old data refuses local reads
+// with ErrOtherCluster, until the old voters return. If the voters are merely down, or only one voter of the new
+// cluster runs, the observer reports that in its health but keeps serving local reads.
 func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		observer := join(t, c, 0, false)

@@ -12,6 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
+// Writes through two observers are visible in their local state and in linearizable reads on every member. The leader
+// is stopped or crashed three times. The observers stay observers, neither is elected, and no write through them fails.
 func TestObserversServeReadsAndWritesButAreNeverPromotedOrElected(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -54,6 +56,8 @@ func TestObserversServeReadsAndWritesButAreNeverPromotedOrElected(t *testing.T) 
 	})
 }
 
+// Two of three voters crash, and four observers keep running. No member leads. Writes, linearizable reads and
+// membership changes fail, but local reads succeed. Writes resume when a second voter returns.
 func TestObserversDoNotMakeAQuorum(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 4 {
@@ -94,7 +98,8 @@ func TestObserversDoNotMakeAQuorum(t *testing.T) {
 	})
 }
 
-// A voter, which may be the leader, is demoted and promoted again.
+// AddMember demotes a follower, and later the leader, to an observer. The member stays an observer and forwards writes
+// until AddMember promotes it again. No write fails meanwhile.
 func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -122,7 +127,8 @@ func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 	})
 }
 
-// Demotion takes two steps. The member still reaches its intended role if the leader dies at any point.
+// Demoting a voter to an observer takes two steps. The leader crashes at one of eight moments during the demotion. The
+// request still succeeds, and the member becomes an observer.
 func TestADemotionCompletesIfTheLeaderDies(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -147,7 +153,7 @@ func TestADemotionCompletesIfTheLeaderDies(t *testing.T) {
 			}
 			c.Start(leader)
 			c.WaitReady()
-			c.Eventually("it is an observer", func() bool {
+			c.Eventually("the demoted member is an observer", func() bool {
 				m, exists := listedMember(c, i)
 				return exists && !m.Voter && m.Observer
 			})

@@ -154,9 +154,9 @@ func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 	}
 }
 
-// A founder is a member that bootstrapped the cluster. An emptied founder forms a second cluster, adds an observer, and
-// stops serving when the first cluster returns. The first cluster does not know that observer, but its linearizable
-// reads and writes must fail too.
+// The member that bootstrapped a cluster restarts with an empty disk, forms a second cluster and adds an observer. It
+// stops serving when the first cluster returns. Although the first cluster does not know the observer, linearizable
+// reads and writes through the observer must fail too, and its health level must be Detached or worse.
 func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.crash(1, 2)
@@ -221,9 +221,10 @@ func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 	}
 }
 
-// The member that bootstrapped a cluster restarts with an empty disk. It keeps accepting writes if the old members
-// return without a quorum, or if it already has restored data, more writes than they have, or a new voter. It reports
-// an old quorum that counts it as a voter, until that quorum stops.
+// The member that bootstrapped a cluster restarts with an empty disk and forms a new cluster, and then old members
+// return. The new cluster keeps accepting writes if the old members lack a quorum, or if it already has restored data,
+// more writes than they have, or a new voter. If the old members have a quorum, a failure reports that they count the
+// member as their voter, until they stop.
 func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
@@ -285,7 +286,7 @@ func TestAFounderThatAwaitsItsSeedDoesNotYieldToTheOldCluster(t *testing.T) {
 		time.Sleep(claimBound)
 		seed := func() (*znode.State, error) { return backup(t, 0), nil }
 		if g.Node(0).Health().Level != command.Healthy || g.Node(0).Seed(t.Context(), seed) != nil {
-			t.Fatalf("the seed was not loaded; Health() = %v", g.Node(0).Health())
+			t.Fatalf("Health() = %v, want a healthy founder on which Seed() succeeds", g.Node(0).Health())
 		}
 		time.Sleep(claimBound)
 		mustPropose(t, g.Cluster, 0, plainPut("/new"))
@@ -380,8 +381,9 @@ func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
 	})
 }
 
-// Any advice to move a data directory aside must first tell the operator to find out which cluster has the current
-// data.
+// Members that detect two clusters under the same member names report a failure with advice. If the advice is to move a
+// data directory aside, it must begin by telling the operator to find out which cluster has the current data. The test
+// checks OtherClusterAdvice and the failures in three such situations.
 func TestAdviceAboutTwoClustersStartsWithAComparison(t *testing.T) {
 	check := func(t *testing.T, advice string) {
 		t.Helper()

@@ -13,8 +13,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A machine that starts from a copy of a running member's disk cannot take that member's seat, which is its entry in the
-// configuration.
+// A machine that starts from a copy of a running member's disk cannot take that member's seat, which is its entry in
+// the configuration. The copy gets ErrSeatTaken and does not become ready, and AddMember refuses it. The cluster keeps
+// accepting writes without an election.
 func TestADiskCopyCannotReplaceARunningMember(t *testing.T) {
 	for _, voters := range []int{1, 2, 3} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
@@ -62,7 +63,7 @@ func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 				c.Start(lagging)
 				c.Start(clone)
 				if _, err := propose(t, c, clone, 3*raftfsm.SeatSilence, znode.PutOp(path("/lock"), "stolen")); err == nil {
-					t.Fatal("the copy committed a write")
+					t.Fatal("a write through the copy succeeded, want an error")
 				}
 				c.Crash(clone)
 				c.Heal()
@@ -85,17 +86,19 @@ func TestARefusedCopyStaysRefusedUntilItRestarts(t *testing.T) {
 		c.Crash(original)
 		time.Sleep(2 * raftfsm.SeatSilence)
 		if err := c.Node(clone).CheckSeat(); !errors.Is(err, raftfsm.ErrSeatTaken) {
-			t.Errorf("CheckSeat() = %v, want ErrSeatTaken", err)
+			t.Errorf("after the original crashed, CheckSeat() = %v, want ErrSeatTaken", err)
 		}
 		c.Restart(clone)
 		start := time.Now()
 		c.Eventually("the restarted copy may ask for the seat", func() bool { return c.Node(clone).CheckSeat() == nil })
 		if waited := time.Since(start); waited < raftfsm.SeatSilence {
-			t.Errorf("the copy waited for %v, want %v", waited, raftfsm.SeatSilence)
+			t.Errorf("the copy waited for %v, want at least %v", waited, raftfsm.SeatSilence)
 		}
 	})
 }
 
+// Two members are added to a cluster of one but never start, so they are not promoted. The only voter still accepts a
+// write after a restart.
 func TestASoleVoterRestartsAlthoughNoAddedMemberRuns(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		addMember(t, c, 0, c.Spec(c.AddHost(), true))

@@ -9,6 +9,8 @@ import (
 	"holt/raftfsm/command"
 )
 
+// An address in the Raft configuration holds the Raft address, an optional URL and an optional "observer" flag,
+// separated by spaces. parseAddress splits it and ignores unknown flags, and encode writes it back in canonical form.
 func TestParseAndEncodeRaftAddresses(t *testing.T) {
 	for _, tt := range []struct {
 		in   raft.ServerAddress
@@ -47,8 +49,8 @@ func TestParseAndEncodeRaftAddresses(t *testing.T) {
 	}
 }
 
-// FuzzAddress checks that no address in the Raft configuration can crash a member, and that a parsed address survives a
-// round trip.
+// FuzzAddress checks that parseAddress accepts any string without a panic, that the parsed fields contain no spaces and
+// survive a round trip, and that raftAddress yields the member's name and the parsed Raft address.
 func FuzzAddress(f *testing.F) {
 	for _, s := range []string{"", " ", "a:7 http://a observer", "a:7  observer", "\xff \x00 observer ", "a:7 u observer observer"} {
 		f.Add(s)
@@ -56,7 +58,7 @@ func FuzzAddress(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		a := parseAddress(raft.ServerAddress(s))
 		if strings.ContainsRune(a.Addr, ' ') || strings.ContainsRune(a.URL, ' ') {
-			t.Errorf("%q has a field with a space: %+v", s, a)
+			t.Errorf("parseAddress(%q) = %+v, want no space in any field", s, a)
 		}
 		if again := parseAddress(a.encode()); again != a {
 			t.Errorf("%q parses as %+v, but as %+v after a round trip", s, a, again)
@@ -97,6 +99,8 @@ func TestAnInvalidMemberSpecIsRefused(t *testing.T) {
 	}
 }
 
+// checkLimits allows up to 9 voters, counting members that await promotion, and up to 63 members. It refuses one more
+// of either, and an address that another member uses.
 func TestCheckLimitsRefusesExcessMembersAndDuplicateAddresses(t *testing.T) {
 	var e edit
 	for i := range MaxMembers - 1 {

@@ -66,8 +66,8 @@ func countRoundTrips(t *testing.T, c *raftfsmtest.Cluster, member int) (counts r
 }
 
 // The mean latency of linearizable reads and of writes, counted in network round trips, is at most 10% above the
-// table's value for each cluster layout. Time is virtual, so the counts depend on the protocol alone. A busy request
-// overlaps with many others.
+// table's value for each cluster layout. It is measured at the leader and at another member, for single requests and
+// for many overlapping ("busy") ones. Time is virtual, so the counts depend on the protocol alone.
 func TestReadsAndWritesTakeFewRoundTrips(t *testing.T) {
 	atLeader := roundTrips{read: 1, busyRead: 1, readBesideWrites: 1, write: 1, busyWrite: 1.7}
 	atVoterOfThree := roundTrips{read: 1, busyRead: 1, readBesideWrites: 1, write: 2, busyWrite: 2.7}

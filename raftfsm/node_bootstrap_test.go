@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Bootstrap writes the term and then the configuration. A crash in between must not leave members without a
-// configuration, which could never elect a leader.
+// Bootstrap writes the term and then the configuration. Members whose disks hold only the term, as after a crash
+// between the two, finish the bootstrap when they start. They accept a write, which survives a restart.
 func TestAFirstStartThatDiedHalfwayIsFinishedByTheNext(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {

@@ -66,6 +66,8 @@ func TestStorageTasksReportTheirFailures(t *testing.T) {
 	}
 }
 
+// While the bbolt file, the journal or the identity file is missing from a running member's data directory, the
+// periodic disk check reports a failure that names the first missing file. The failure clears when all three exist.
 func TestMissingDataFilesAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, tasks := t.TempDir(), background.NewList()

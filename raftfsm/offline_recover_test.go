@@ -111,6 +111,9 @@ func mustRecover(t *testing.T, dir string) RecoveryPlan {
 	return r.Plan()
 }
 
+// An offline recovery runs on the data directory of the only survivor of three members, with various combinations of
+// log and snapshots. The member then starts alone under a new cluster ID, with the same tree, a raised zxid and an
+// empty event buffer, and accepts a write.
 func TestRecoveryTurnsTheSurvivorIntoASingleMemberCluster(t *testing.T) {
 	tier.Slow(t)
 	for name, p := range map[string]dirHistory{
@@ -180,8 +183,8 @@ func treeOf(s *znode.State) string {
 	return b.String()
 }
 
-// After a crash at any step, the directory is either unchanged or rejected until the recovery is repeated. No data is
-// lost.
+// A recovery is interrupted before each of its steps in turn. If no step has run, the directory still opens as before.
+// Otherwise opening it fails with advice to run holt recover again. The second recovery completes, and no data is lost.
 func TestARecoveryThatIsCutShortIsFinishedByTheNext(t *testing.T) {
 	tier.Slow(t)
 	steps := len((&Recovery{}).steps())
@@ -246,6 +249,8 @@ func TestPlanningARecoveryChangesNothing(t *testing.T) {
 	}
 }
 
+// OpenRecovery fails with an error that describes the problem if a file or log entries are missing, if an entry or a
+// needed snapshot is damaged, or if an entry needs a newer version.
 func TestRecoveryRefusesADamagedDirectory(t *testing.T) {
 	snapshots := func(dir string) []string {
 		all, err := filepath.Glob(filepath.Join(dir, guard.SnapshotDir, "*"))
@@ -301,7 +306,8 @@ func damagedEntry(t *testing.T, i uint64) *raft.Log {
 	return l
 }
 
-// A restore that was incomplete when the other members were lost has no effect.
+// The survivor's log ends with the first entries of a restore from a backup that never finished. Recovery yields the
+// state from before that restore.
 func TestRecoveryIgnoresAnIncompleteRestore(t *testing.T) {
 	dir, want := survivorDir(t, dirHistory{entries: 50})
 	s, err := guard.OpenStore(dir, guard.Identity{})
@@ -321,6 +327,8 @@ func TestRecoveryIgnoresAnIncompleteRestore(t *testing.T) {
 	checkRecoveredMember(t, dir, plan, want)
 }
 
+// If the newest snapshot is truncated, recovery rebuilds the complete state from the older snapshot and the log entries
+// that follow it.
 func TestRecoveryFallsBackToAnOlderSnapshotThatTheLogReaches(t *testing.T) {
 	dir, want := survivorDir(t, dirHistory{entries: 300, snapshot: 100, second: 200, dropped: 50})
 	newest, err := filepath.Glob(filepath.Join(dir, guard.SnapshotDir, "*-200-*", "state.bin"))
@@ -369,11 +377,11 @@ func TestRecoveryRaisesTheZxidByTheTimeSinceTheLastWrite(t *testing.T) {
 		// No cluster can have issued a zxid above the clock, so the clock is the least that a recovery lifts to.
 		last := now.UnixMilli() - c.last
 		if got, want := r.lift(&znode.State{Zxid: 7, Time: last}), znode.ClockZxid(max(last, now.UnixMilli())); got != want {
-			t.Errorf("last seen %d ms ago: lifted from 7 to %d, want %d", c.last, got, want)
+			t.Errorf("with the last write %d ms ago, lift() raised zxid 7 to %d, want %d", c.last, got, want)
 		}
 		zxid := znode.ClockZxid(last)
 		if got := r.lift(&znode.State{Zxid: zxid, Time: last}); got < zxid+c.want {
-			t.Errorf("last seen %d ms ago: lifted from %d to %d, want at least %d more", c.last, zxid, got, c.want)
+			t.Errorf("with the last write %d ms ago, lift() raised zxid %d to %d, want a rise of at least %d", c.last, zxid, got, c.want)
 		}
 	}
 }

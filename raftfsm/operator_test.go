@@ -211,7 +211,7 @@ func (o *operator) returnOldVolume(int) {
 	o.injectFault()
 	time.Sleep(3 * time.Second)
 	if err := o.Fatal(member); err != nil {
-		o.t.Errorf("the member with the old volume stopped: %v", err)
+		o.t.Errorf("the member with the old volume stopped with %v, want it to keep running", err)
 	}
 	o.Crash(member)
 	o.CopyDisk(spare, member)
@@ -222,7 +222,7 @@ func (o *operator) returnOldVolume(int) {
 func (o *operator) settle() {
 	for i := range o.Len() {
 		if err := o.Fatal(i); err != nil {
-			o.t.Errorf("a machine of %s stopped: %v", o.Name(i), err)
+			o.t.Errorf("a machine of %s stopped with %v, want it to keep running", o.Name(i), err)
 		}
 	}
 	repairAll(o.Cluster)
@@ -294,6 +294,8 @@ func (o *operator) shift(seed uint64, grants *atomic.Int64) []porcupine.Operatio
 
 // Clients read, write and take a lock while a simulated operator copies, moves, replaces and upgrades members during
 // faults. The lock never has two holders, and the operations recorded before and after a restore are each linearizable.
+// After each action, the cluster must accept a write and regain all its voters, and no copy may replace a running
+// member.
 func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.Seeds(t, operatorSeeds) {

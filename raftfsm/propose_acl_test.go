@@ -12,8 +12,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// While ann revokes and restores access to a znode, bob writes through members that may be stale. Each write is checked
-// against the ACL at its position in the log, not against the state of the receiving member.
+// While ann repeatedly revokes and restores access to a znode, an anonymous client (bob) writes to it through members
+// that may be stale. No write may succeed at a zxid at which access was revoked, because the ACL is checked at the
+// write's position in the log. Many writes must succeed, and many must be denied.
 func TestAWriteIsCheckedAgainstTheACLAtItsLogPosition(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)

@@ -12,8 +12,9 @@ import (
 	"holt/tests/tier"
 )
 
-// A partition outlasts the connection and drops the forwarded commands, while the leader stays the same. Only a barrier
-// can prove that they will not be applied. The write is then sent again and applied exactly once.
+// A follower forwards a write while its link to the leader is cut, and the connection times out. The leader and the
+// term stay the same, so the follower needs a barrier from the leader to prove that the lost write will never be
+// applied. After the link is repaired, the write is sent again and applied exactly once.
 func TestCommandsLostWithAConnectionAreResent(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -30,7 +31,7 @@ func TestCommandsLostWithAConnectionAreResent(t *testing.T) {
 		time.Sleep(6 * time.Second) // The connections time out after five seconds.
 		c.Mend(leader, f)
 		if err := <-done; err != nil {
-			t.Fatalf("the write failed after %v: %v\n%s", time.Since(start), err, c.Describe())
+			t.Fatalf("after %v, the write returned %v, want nil\n%s", time.Since(start), err, c.Describe())
 		}
 		if took := time.Since(start); took > 15*time.Second {
 			t.Errorf("the write took %v, want at most 15s", took)
@@ -50,8 +51,8 @@ func TestCommandsLostWithAConnectionAreResent(t *testing.T) {
 	})
 }
 
-// Connections break repeatedly under load, leaving the leader with read, partly read and unread frames. Each write is
-// applied exactly once, without waiting for a new term.
+// The followers' connections to the leader break repeatedly while they forward writes, leaving the leader with read,
+// partly read and unread frames. Each write succeeds and is applied exactly once, without a new term.
 func TestConnectionsThatBreakUnderLoadCostNoWrite(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -91,7 +92,7 @@ func TestQueuedFramesOfABrokenConnectionAreNotAppliedTwice(t *testing.T) {
 			for i := range 12 {
 				wg.Go(func() {
 					if _, err := propose(t, c, f, time.Minute, sequential(fmt.Sprintf("%d.%d %s", round, i, big))); err != nil {
-						t.Errorf("write %d of round %d: %v", i, round, err)
+						t.Errorf("write %d of round %d returned %v, want nil", i, round, err)
 					}
 				})
 			}

@@ -112,12 +112,12 @@ func TestARefusalAffectsOnlyTheProposalsAndAttemptThatItNames(t *testing.T) {
 	n.onRefused(peer.Target{}, kindRefused, refusal(reasonNotLeader, attempt{4, 2}, all[0].seq))
 	n.onRefused(peer.Target{}, kindRefused, []byte{reasonNotLeader, 0x80})
 	if stages(all) != "sss" {
-		t.Fatalf("after outdated and malformed refusals, the stages are %s, want sss", stages(all))
+		t.Fatalf("after outdated and malformed refusals, the stages are %s, want sss (all still sent)", stages(all))
 	}
 	n.onRefused(peer.Target{}, kindRefused, refusal(reasonNotLeader, attempt{5, 2}, all[0].seq, 4711))
 	n.onRefused(peer.Target{}, kindRefused, refusal(reasonDiskFull, attempt{5, 2}, all[1].seq))
 	if stages(all) != "wes" || len(n.outbox.queue) != 1 {
-		t.Errorf("after two refusals, the stages are %s with %d in the outbox, want wes and 1", stages(all), len(n.outbox.queue))
+		t.Errorf("after two refusals, the stages are %s with %d in the outbox, want wes (waiting, ended, sent) and 1", stages(all), len(n.outbox.queue))
 	}
 }
 

@@ -9,7 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A transaction at the legacy limits on ops, path length and data can be forwarded, even with the most tags on each op.
+// A transaction succeeds through a follower if its number of ops, path lengths and data are all at the limits of older
+// versions (LegacyTxnOps, LegacyPathBytes and LegacyTxnBytes). So does one that also has MaxTags version conditions on
+// each op.
 func TestATransactionAtTheLegacyLimitsIsForwardedByAFollower(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]

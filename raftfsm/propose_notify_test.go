@@ -126,7 +126,7 @@ func TestCommitNoticesToAnOlderFollowerAreNotDeferredUntilItIsUpgraded(t *testin
 		c.Restart(follower)
 		c.Eventually("the follower is ready", c.Node(follower).Ready)
 		if noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5) == 0 {
-			t.Error("the upgraded follower is still treated as an older one")
+			t.Error("three bursts reached the upgraded follower without any delay, want a deferred commit notice")
 		}
 	})
 }

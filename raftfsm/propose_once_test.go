@@ -153,7 +153,7 @@ func TestASnapshotTransfersStoredOutcomes(t *testing.T) {
 		}
 		big := string(make([]byte, 4<<10))
 		mustPropose(t, c, l, znode.CreateOp(path("/big"), "", znode.Persistent))
-		c.Eventually("a snapshot", func() bool {
+		c.Eventually("the leader has taken a snapshot", func() bool {
 			for range 20 {
 				mustPropose(t, c, l, znode.SetOp(path("/big"), big))
 			}

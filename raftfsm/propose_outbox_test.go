@@ -27,8 +27,8 @@ func BlockOutbox(n *Node) (unblock func()) {
 // RefuseEntries imitates a library that refuses all entries and handovers.
 func RefuseEntries(n *Node) { n.gate.closed.Store(true) }
 
-// A frame of forwarded commands is canceled while the leader's outbox is full. Commands that stayed in the count would
-// make an idle leader look stuck.
+// The leader's outbox is full, and the context of a frame of forwarded commands is canceled before the frame is queued.
+// Its commands must not remain in the count of waiting commands, which would make an idle leader look stuck.
 func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
 	n := &Node{outbox: newOutbox()}
 	for range MaxBundles {
@@ -44,12 +44,13 @@ func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
 		t.Fatalf("onForward() = %v, want %v", err, context.Canceled)
 	}
 	if got := n.outbox.waiting(); got != 0 {
-		t.Errorf("waiting() = %d, want 0", got)
+		t.Errorf("after the canceled frame, waiting() = %d, want 0", got)
 	}
 }
 
-// lingerPolicy.linger derives the delay of the next entry from the duration of the last one and the number of writers
-// that have yet to write again.
+// After an entry is applied, the leader may delay the next one so that the same writers can add their next commands to
+// it. lingerPolicy.linger returns no delay once most of them have done so. Otherwise the delay depends on how long the
+// last entry took, shrinks as time passes, and is at most maxLinger.
 func TestHowLongTheLeaderDelaysAnEntryForReturningWriters(t *testing.T) {
 	const took = 8 * time.Millisecond
 	for _, c := range []struct {
@@ -60,12 +61,12 @@ func TestHowLongTheLeaderDelaysAnEntryForReturningWriters(t *testing.T) {
 		waiting          int
 		want             time.Duration
 	}{
-		{"one writer is back", took, 1, 0, 0, 1, 0},
-		{"one of three is back", took, 3, 0, 0, 1, took / 2},
-		{"one of three is back, later", took, 3, 0, took / 4, 1, took / 4},
-		{"the others do not come", took, 3, 0, took / 2, 1, 0},
-		{"two halves in turn", took, 10, 10, 0, 10, took / 2},
-		{"most are back", took, 10, 10, 0, 18, 0},
+		{"the only writer has written again", took, 1, 0, 0, 1, 0},
+		{"one of three has written again", took, 3, 0, 0, 1, took / 2},
+		{"one of three has written again, later", took, 3, 0, took / 4, 1, took / 4},
+		{"the delay has run out", took, 3, 0, took / 2, 1, 0},
+		{"two groups of writers alternate", took, 10, 10, 0, 10, took / 2},
+		{"most have written again", took, 10, 10, 0, 18, 0},
 		{"a quick disk", time.Millisecond / 2, 10, 10, 0, 1, time.Millisecond / 2},
 		{"a disk that hung", time.Minute, 10, 10, 0, 1, maxLinger},
 	} {
@@ -76,7 +77,7 @@ func TestHowLongTheLeaderDelaysAnEntryForReturningWriters(t *testing.T) {
 				p.ended(time.Now().Add(-c.took), c.commands)
 				time.Sleep(c.since)
 				if got := p.linger(c.waiting); got != c.want {
-					t.Errorf("linger() = %v, want %v", got, c.want)
+					t.Errorf("linger(%d) = %v, want %v", c.waiting, got, c.want)
 				}
 			})
 		})

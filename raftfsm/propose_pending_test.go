@@ -114,8 +114,9 @@ func TestTheOutcomeOfAnAbandonedProposalDependsOnItsStage(t *testing.T) {
 	}
 }
 
-// A barrier names a log index after which commands from a broken connection can no longer appear. Only the unanswered
-// proposals of its term, up to that connection, are requeued.
+// A barrier names a log index after which commands from a broken connection can no longer appear. Once that index is
+// applied, the unanswered proposals that were sent in the barrier's term, on that connection or an earlier one, are
+// requeued. Two pending barriers both take effect at the later index.
 func TestABarrierRequeuesItsProposalsOnceItsIndexIsApplied(t *testing.T) {
 	ps := newProposals(7)
 	all := startAll(t, ps, 6)
@@ -193,6 +194,8 @@ func TestProposalsBeyondTheCountOrByteLimitAreThrottled(t *testing.T) {
 	})
 }
 
+// When a new term begins, takeBackBefore returns all proposals that were sent in the earlier term, in their original
+// order.
 func TestProposalsAreRequeuedInOrder(t *testing.T) {
 	ps := newProposals(7)
 	all := startAll(t, ps, 100)
@@ -231,7 +234,8 @@ func bundleOf(term uint64, count, size int, refused *[]string) *bundle {
 	return b
 }
 
-// The batch keeps its order, an oversized proposal is taken alone, and requeue puts the batch back at the front.
+// outbox.take returns the oldest proposals that fit its limits on count and bytes, in order. An oversized proposal is
+// taken alone, and requeue puts the batch back at the front.
 func TestTakeLimitsABatchOfProposalsByCountAndSize(t *testing.T) {
 	tests := []struct {
 		name               string
@@ -271,7 +275,8 @@ func TestTakeLimitsABatchOfProposalsByCountAndSize(t *testing.T) {
 	}
 }
 
-// A proposal that is still waiting stays at the front of the queue.
+// Many large proposals are queued and then abandoned by their callers. The queue never exceeds maxQueueBytes, and the
+// one proposal that was not abandoned stays at its front.
 func TestTheOutboxDropsAbandonedProposalsToStayWithinItsByteLimit(t *testing.T) {
 	o, n := newTestOutbox()
 	big := make([]byte, 1<<20)
@@ -282,7 +287,7 @@ func TestTheOutboxDropsAbandonedProposalsToStayWithinItsByteLimit(t *testing.T) 
 		o.add(p)
 		n.proposals.abandon(p, io.EOF)
 		if got := sizeOf(o.queue); got > maxQueueBytes || got != o.bytes {
-			t.Fatalf("%d bytes in the queue, counted %d, the limit is %d", got, o.bytes, maxQueueBytes)
+			t.Fatalf("the queue holds %d bytes and counts %d, want equal numbers of at most %d", got, o.bytes, maxQueueBytes)
 		}
 	}
 	if o.queue[0] != keep {
@@ -290,8 +295,9 @@ func TestTheOutboxDropsAbandonedProposalsToStayWithinItsByteLimit(t *testing.T) 
 	}
 }
 
-// A bundle is a group of commands that a follower forwarded. One that does not fit waits for the next entry. One from
-// another term, or that follows the barrier of its connection, is refused.
+// outbox.gather builds a log entry from the leader's own proposals and from bundles, which are groups of commands that
+// a follower forwarded. A bundle that does not fit waits for the next entry. A bundle is refused if it is from another
+// term, or from a connection that a barrier has already declared broken.
 func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 	o, n := newTestOutbox()
 	var refused []string

@@ -102,7 +102,9 @@ func TestAMemberCatchesUpInTimeOverADistantOrSlowLink(t *testing.T) {
 	}
 }
 
-// The append that is in flight when the bandwidth drops is too large to arrive in time, so the later ones must be smaller.
+// A member is catching up with 4,000 entries when its bandwidth drops to 20 KB/s. The append in flight is too large to
+// arrive in time, so the later ones must be smaller. The member serves a linearizable read within 45 seconds, and can
+// then form a quorum with the leader.
 func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, lagging := c.Leader(), c.Followers()[0]
@@ -121,6 +123,8 @@ func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
 	})
 }
 
+// At 400 writes a second, a new member with a round trip of 80 ms becomes a voter within seven seconds. A transfer of
+// leadership to that member then succeeds, and no write fails.
 func TestADistantMemberIsPromotedAndAcceptsANamedTransferUnderWrites(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, distant := c.Leader(), c.AddHost()

@@ -29,7 +29,7 @@ func TestAppendsSurviveEncoding(t *testing.T) {
 	want := sampleAppend()
 	b := encodeAppend(want)
 	if got, err := decodeAppend(b); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("decoded %+v, %v; want %+v", got, err, want)
+		t.Errorf("decodeAppend() = %+v, %v, want %+v", got, err, want)
 	}
 	for n := range len(b) {
 		if got, err := decodeAppend(b[:n]); err == nil {
@@ -41,7 +41,7 @@ func TestAppendsSurviveEncoding(t *testing.T) {
 		var got raft.AppendEntriesResponse
 		gotWaiting, err := decodeAppendResponse(encodeAppendResponse(&want, waiting), &got)
 		if err != nil || gotWaiting != waiting || !reflect.DeepEqual(got, want) {
-			t.Errorf("decoded %+v, %t, %v; want %+v, %t", got, gotWaiting, err, want, waiting)
+			t.Errorf("decodeAppendResponse() = %+v, %t, %v, want %+v, %t", got, gotWaiting, err, want, waiting)
 		}
 	}
 }

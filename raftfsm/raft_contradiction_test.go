@@ -11,7 +11,7 @@ import (
 )
 
 // Two members are rolled back to older copies of their disks. The third, the witness, has applied writes that their log
-// lacks, so it must stop and refuse to restart.
+// lacks. When it rejoins them, it must serve no linearizable read, stop with ErrContradicted, and refuse to restart.
 func TestAContradictedMemberStops(t *testing.T) {
 	tier.Slow(t)
 	for name, tt := range map[string]struct {

@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// Harmless conditions that Raft logs as errors are downgraded, and real errors are not.
+// Harmless conditions that the Raft library reports as errors, such as a closed connection, do not appear in a log at
+// the default level. Real errors are logged at level ERROR.
 func TestHarmlessRaftErrorsAreNotLoggedAsErrors(t *testing.T) {
 	reset := &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 	for _, c := range []struct {

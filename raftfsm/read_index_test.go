@@ -77,8 +77,9 @@ func TestConcurrentReadsSeeAllAcknowledgedWrites(t *testing.T) {
 	})
 }
 
-// A partitioned leader does not yet know that it was deposed. It must not serve reads, even if non-voters are on its
-// side of the partition.
+// A leader and two non-voters are cut off from the other voters. Linearizable reads on all three fail with ErrNoLeader,
+// even before the leader learns that it was deposed. Reads that wait until the partition heals return the new leader's
+// write.
 func TestAPartitionedLeaderServesNoLinearizableReads(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 3, NonVoters: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.Leader()
@@ -153,7 +154,9 @@ func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
 	})
 }
 
-// A deposed leader can ask the voters before it learns of their new term. Their responses must not confirm it.
+// Before a linearizable read, the leader asks the voters to confirm its term. quorumInTerm is true for the voters'
+// current term, and false for the previous and the next one. A deposed leader that has not yet learned of the new term
+// therefore gets no confirmation.
 func TestOnlyVotersInTheSameTermConfirmALeader(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 3}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if _, err := linearizable(t, c, c.Leader(), time.Minute); err != nil {
@@ -163,7 +166,7 @@ func TestOnlyVotersInTheSameTermConfirmALeader(t *testing.T) {
 		current := raftfsm.TermOf(leader)
 		for _, term := range []uint64{current - 1, current, current + 1} {
 			if got, want := raftfsm.QuorumInTerm(leader, t.Context(), term), term == current; got != want {
-				t.Errorf("voters in term %d confirm a leader of term %d: %v, want %v", current, term, got, want)
+				t.Errorf("with the voters in term %d, quorumInTerm(%d) = %v, want %v", current, term, got, want)
 			}
 		}
 	})

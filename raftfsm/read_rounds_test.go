@@ -17,8 +17,8 @@ func newTestRounds(t *testing.T) *rounds {
 	return &rounds{ctx: t.Context(), spawn: func(f func()) { go f() }}
 }
 
-// A round is one request for a read index. Readers share rounds, but never one that began before they arrived. After
-// close, a reader gets ErrShuttingDown.
+// A round is one request for a read index. Readers share rounds, so 1,000 readers cause at most 100, but no reader uses
+// a round that began before it arrived. After close, a reader gets ErrShuttingDown.
 func TestAReaderJoinsOnlyARoundThatHasNotBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Uint64

@@ -89,7 +89,7 @@ func (c *reaperCluster) exists(p string) bool {
 // wantDeletedBetween waits until a znode is deleted and checks that this happened between from and to.
 func (c *reaperCluster) wantDeletedBetween(p string, from, to time.Time) {
 	c.t.Helper()
-	c.Eventually(p+" being reaped", func() bool { return !c.exists(p) })
+	c.Eventually(p+" is reaped", func() bool { return !c.exists(p) })
 	switch now := time.Now(); {
 	case now.Before(from):
 		c.t.Errorf("%s was deleted %v too early", p, from.Sub(now))
@@ -114,8 +114,8 @@ const linger = znode.ContainerLinger * time.Millisecond
 // reapSlack is how long after its deadline a znode may still exist.
 const reapSlack = reaper.CheckEvery + 100*time.Millisecond
 
-// A TTL znode, emptied containers and an unused container are each deleted when they expire and not earlier. Only the
-// leader proposes the deletions.
+// A TTL znode, emptied containers and an unused container are each deleted when they expire and not earlier. An update
+// restarts the TTL. Only the leader proposes the deletions.
 func TestExpiredZnodesAreDeletedOnEveryMember(t *testing.T) {
 	tier.Slow(t)
 	const ttl = 10 * time.Second
@@ -146,7 +146,8 @@ func TestExpiredZnodesAreDeletedOnEveryMember(t *testing.T) {
 	})
 }
 
-// Streams and sessions are notified of a reaped znode as of any other delete.
+// When an expired TTL znode and emptied containers are deleted (reaped), subscriptions on every member receive the
+// usual NodeDeleted and NodeChildrenChanged events. That holds for path, recursive and session subscriptions.
 func TestWatchesFireForReapedZnodes(t *testing.T) {
 	withReapers(t, func(t *testing.T, c *reaperCluster) {
 		h := c.open(0, time.Hour)
@@ -162,7 +163,7 @@ func TestWatchesFireForReapedZnodes(t *testing.T) {
 		}
 		subs := map[*watch.Subscription]string{}
 		for i := range c.Len() {
-			c.Eventually("the last transaction on every member", func() bool { return c.Node(i).Stats().Zxid >= from })
+			c.Eventually("the member has applied the last transaction", func() bool { return c.Node(i).Stats().Zxid >= from })
 			for want, filter := range filterByEvents {
 				sub, err := c.hubs[i].Load().Subscribe(filter, from)
 				if err != nil {

@@ -222,7 +222,7 @@ func (c *servedCluster) isAlive(h holder, i int) bool {
 // and to. Other members may still have the session.
 func (c *servedCluster) wantEndBetween(h holder, from, to time.Time) {
 	c.t.Helper()
-	c.Eventually(fmt.Sprintf("the end of %s", h.owner), func() bool { return !c.ended(h.owner).IsZero() })
+	c.Eventually(fmt.Sprintf("session %s ends", h.owner), func() bool { return !c.ended(h.owner).IsZero() })
 	switch at := c.ended(h.owner); {
 	case at.Before(from):
 		c.t.Errorf("session %s with timeout %v ended %v too early", h.owner, h.timeout, from.Sub(at))

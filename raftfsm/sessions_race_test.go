@@ -10,8 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A keepalive that starts after a session is closed fails. One that races with the close may succeed or fail, but never
-// revives the session.
+// A keepalive that starts after a session is closed reports it as closed. One that races with the close may report it
+// as alive or closed, but never revives the session. The close deletes the session's ephemeral.
 func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		alive, over := 0, 0
@@ -103,13 +103,13 @@ func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 		if len(created) < 30 || refused < 30 {
 			t.Errorf("%d sessions created ephemerals and %d creates were rejected, want at least 30 of each", len(created), refused)
 		}
-		c.Eventually("the end of all sessions", func() bool { return c.Node(0).Stats().Sessions == 0 })
+		c.Eventually("all sessions end", func() bool { return c.Node(0).Stats().Sessions == 0 })
 		truth := c.truth()
 		for o, paths := range created {
 			wantEndedWithEphemerals(t, truth, o, znode.Expired, paths...)
 		}
 		if s := c.Converge(); s.Tree.Len() != 2 || orphans(s) != nil {
-			t.Errorf("ephemerals remain after all sessions ended:\n%s", raftfsmtest.List(s))
+			t.Errorf("ephemerals remain after all sessions ended, want none:\n%s", raftfsmtest.List(s))
 		}
 	})
 }
@@ -136,7 +136,7 @@ func TestASessionEndsOnce(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		c.Eventually("the end of all sessions", func() bool { return c.Node(0).Stats().Sessions == 0 })
+		c.Eventually("all sessions end", func() bool { return c.Node(0).Stats().Sessions == 0 })
 		ends := map[znode.Owner]int{}
 		for _, r := range c.truth().Records {
 			for _, notice := range r.Told {

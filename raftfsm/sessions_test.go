@@ -133,8 +133,9 @@ func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 	}
 }
 
-// A partitioned leader keeps receiving one client's renewals, while another client is on the majority side. Only the
-// majority's decisions count.
+// One client renews its session only through a partitioned leader, and another through the majority. The partitioned
+// leader acknowledges no renewal, so the first session expires. An expiry of the second session that it proposed in its
+// old term is rejected with StaleTerm after the partition heals, and that session survives.
 func TestAPartitionedLeaderNeitherRenewsNorExpiresSessions(t *testing.T) {
 	const timeout = 2 * time.Second
 	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
@@ -204,8 +205,9 @@ func TestAPartitionedLeaderNeitherRenewsNorExpiresSessions(t *testing.T) {
 	})
 }
 
-// A leader that was briefly partitioned but stays the leader could not receive renewals. It notices this when no quorum
-// responds before an expiry, and restarts every session's timeout instead.
+// A leader is partitioned for longer than a session timeout, but stays the leader. It could not receive renewals
+// meanwhile, so it restarts every session's timeout instead of expiring it. A session that is being renewed survives,
+// and a silent one expires a full timeout after the partition heals.
 func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) {
 	const timeout, away = time.Second, 1200 * time.Millisecond
 	withServedCluster(t, raftfsmtest.Config{Heartbeat: 4 * time.Second}, func(t *testing.T, c *servedCluster) {

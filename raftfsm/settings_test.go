@@ -61,8 +61,9 @@ func TestTheMemberWithTheLeastCapacityDeterminesTheSizeLimits(t *testing.T) {
 	})
 }
 
-// The subtree quota is still enforced after the crashes. A backup that exceeds the cluster's quota is refused with
-// ErrStateTooLarge.
+// After two members crash and restart, all members have the same subtree quota usage and cluster settings, and the
+// subtree quota is still enforced. A backup that exceeds the cluster's quota is refused with ErrStateTooLarge.
+// Restoring a smaller one brings back its usage and keeps the settings.
 func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 	cfg := raftfsmtest.Config{SnapshotBytes: 4 << 10, DigestEvery: time.Second, Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Capacity: raftfsm.Capacity{QuotaBytes: int64(i+1) << 20}}
@@ -133,8 +134,9 @@ func wantAwaitsData(t *testing.T, c *raftfsmtest.Cluster, want bool) {
 	}
 }
 
-// If any member is configured to await data, the whole cluster does so until a restore. A restart does not bring the
-// wait back.
+// If any member of a new cluster is configured with AwaitData, AwaitsData is true on all members until a restore.
+// Restarting all members without the setting does not end the wait, and restarting them with it after the restore does
+// not bring the wait back.
 func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	tier.Slow(t)
 	for _, awaits := range [][]bool{{true}, {true, false, false}, {false, false, true}} {

@@ -39,7 +39,7 @@ func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 			t.Fatalf("Raft is a %v at index %d, but the test needs a leader beyond the snapshot threshold", r.State(), r.AppliedIndex())
 		}
 		if list, err := snaps.List(); err != nil || len(list) > 0 {
-			t.Errorf("snapshots %v, %v; want none before they are due by bytes", list, err)
+			t.Errorf("after three snapshot intervals, List() = %v, %v, want no snapshots", list, err)
 		}
 		if err := r.Shutdown().Error(); err != nil {
 			t.Fatal(err)
@@ -71,6 +71,8 @@ func TestASnapshotFollowsAtOnceOnlyIfTheLogOutgrewItsLimitMeanwhile(t *testing.T
 	}
 }
 
+// A Raft snapshot is requested while a restore from a backup is in progress. No failure is counted, no warning is
+// logged, and a retry is scheduled.
 func TestSnapshotDuringARestoreIsPostponedWithoutAWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, n := newTestFSM()
@@ -96,7 +98,7 @@ func TestSnapshotDuringARestoreIsPostponedWithoutAWarning(t *testing.T) {
 			t.Errorf("counted %d failures and logged %q, want neither", failures, logged.String())
 		}
 		if n.snapshotRetry.Load() == nil {
-			t.Error("the postponed snapshot will not be retried")
+			t.Error("no retry is scheduled for the postponed snapshot")
 		}
 	})
 }
