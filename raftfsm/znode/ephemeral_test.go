@@ -229,22 +229,38 @@ func TestRollBackOfEphemerals(t *testing.T) {
 	}
 }
 
-// The session table must not keep a znode's data or the original request in memory.
+// The session table stores its own copy of the path of an ephemeral and of a watch, so that it keeps neither the znode's
+// data nor the request in memory. This also holds after a delete of the ephemeral is rolled back, and after a reload.
 func TestTheTableCopiesPaths(t *testing.T) {
 	r := newRig(t)
 	request := strings.Repeat("/a", 2)
-	r.open("ann")
+	ann := r.open("ann")
 	p := path(request[:2])
-	r.Apply(sessionTxn("ann", CreateOp(p, strings.Repeat("x", 100), Ephemeral)))
-	r.Apply(sessionTxn("ann", AddWatchOp(p, DataWatch)))
-	for got := range r.sessions.Ephemerals(r.owner("ann")) {
-		if sameBytes(got.s, r.tree.Get(p).text) || sameBytes(got.s, request) {
-			t.Error("the path of an ephemeral shares memory with the znode or the request")
+	wantCopies := func(when string) {
+		t.Helper()
+		stored := map[string][]Path{"Ephemerals": slices.Collect(r.sessions.Ephemerals(ann)), "Watches": nil, "WatchesAt": nil}
+		for w := range r.sessions.Watches(ann) {
+			stored["Watches"] = append(stored["Watches"], w.Path)
+		}
+		for w := range r.sessions.WatchesAt(p) {
+			stored["WatchesAt"] = append(stored["WatchesAt"], w.Path)
+		}
+		for method, paths := range stored {
+			if !slices.Equal(paths, []Path{p}) {
+				t.Fatalf("%s, %s() yields the paths %v, want only %s", when, method, paths, p)
+			}
+			for source, text := range map[string]string{"znode": r.tree.Get(p).text, "request": request} {
+				if sameBytes(paths[0].s, text) {
+					t.Errorf("%s, the path from %s() shares memory with the %s, want a copy", when, method, source)
+				}
+			}
 		}
 	}
-	for w := range r.sessions.WatchesAt(p) {
-		if sameBytes(w.Path.s, request) || sameBytes(w.Path.s, r.tree.Get(p).text) {
-			t.Error("the path of a watch shares memory with the znode or the request")
-		}
-	}
+	r.doInSession("ann", CreateOp(p, strings.Repeat("x", 100), Ephemeral))
+	r.doInSession("ann", AddWatchOp(p, DataWatch))
+	wantCopies("after the create and the watch")
+	r.wantRejected(NodeExists, "/", DeleteOp(p), absent("/"))
+	wantCopies("after a rolled-back delete")
+	r.Machine = FromState(decode(t, r.encoded()))
+	wantCopies("after a reload")
 }
