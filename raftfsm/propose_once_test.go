@@ -157,10 +157,14 @@ func TestASnapshotTransfersStoredOutcomes(t *testing.T) {
 			for range 20 {
 				mustPropose(t, c, l, znode.SetOp(path("/big"), big))
 			}
-			return c.SnapshotIndex(l) > 60
+			return c.SnapshotIndex(l) > 2*raftfsm.MinTrailingLogs // The log then lacks the keyed create.
 		})
+		reads := c.SnapshotReads(away)
 		c.Start(away)
 		c.Eventually("the member has caught up", func() bool { return c.Node(away).Ready() })
+		if c.SnapshotReads(away) == reads {
+			t.Fatal("the member caught up from the log, but the test needs it to restore a snapshot")
+		}
 		r, err := c.Node(away).Propose(ctx, keyedCreate("/job", "job-7"))
 		if err != nil || !r.Replayed || r.Zxid != first.Zxid || r.Ops[0].Stat() != first.Ops[0].Stat() {
 			t.Errorf("the retry = %+v, %v, want a replay of %+v", r, err, first)
