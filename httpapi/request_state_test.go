@@ -129,13 +129,20 @@ func TestRequestsFailIfTheMemberDoesNotReachHoltZxid(t *testing.T) {
 	}
 }
 
+// A read whose Holt-Zxid header is ahead of the member blocks until the member has applied that zxid, and then returns
+// the new data.
 func TestReadWaitsUntilTheMemberReachesHoltZxid(t *testing.T) {
-	s := start(t)
-	s.do("PUT /v1/znodes/a\n\nold").is(201)
-	early := make(chan testResponse)
-	go func() { early <- s.do("GET /v1/znodes/a\nHolt-Zxid: 2") }()
-	s.do("PUT /v1/znodes/a\n\nnew").is(200)
-	(<-early).is(200).wantBody("new").has("Holt-Zxid", "2")
+	withClients(t, nil, func(c *testClients) {
+		c.do(operator, "PUT /v1/znodes/a\n\nold").is(201).has("Holt-Zxid", "1")
+		early := c.begin(modest, "GET /v1/znodes/a\nHolt-Zxid: 2", nil)
+		time.Sleep(time.Second) // This is virtual time, so the read has finished or is blocked afterwards.
+		if early.finished() {
+			a := early.wait()
+			c.t.Fatalf("a read for zxid 2 returned %d %q at zxid 1, want it to wait", a.status, a.body)
+		}
+		c.do(operator, "PUT /v1/znodes/a\n\nnew").is(200)
+		early.wait().is(200).wantBody("new").has("Holt-Zxid", "2")
+	})
 }
 
 // With Prefer: timeout-ms, a member that is behind or has no leader responds with 503 instead of waiting for its own,

@@ -214,6 +214,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 		_, stat := s.sendRequest(c, "GET", path, "")
 		held := make(chan string, 1)
 		ready, _ := s.sendRequest(c, "HEAD", path, "")
+		subscriptions, _ := s.Hub.Streams()
 		go func() {
 			r, _ := http.NewRequest("GET", "https://"+s.at+path+"?wait=60s", nil)
 			r.Header.Set("If-None-Match", ready.Header.Get("Etag"))
@@ -226,6 +227,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 			b, _ := io.ReadAll(res.Body)
 			held <- string(b)
 		}()
+		eventually(t, "the poll is waiting", func() bool { n, _ := s.Hub.Streams(); return n == subscriptions+1 })
 		s.sendRequest(c, "PUT", path, "new")
 		if got := <-held; got != "new" || stat != "2" {
 			t.Errorf("%s: the poll returned %q and the earlier read %q, want new and 2", version, got, stat)
@@ -283,6 +285,10 @@ func TestOptionalTLSServesBothSchemesDuringCertificateRotation(t *testing.T) {
 					}
 					io.Copy(io.Discard, res.Body)
 					res.Body.Close()
+					if res.StatusCode != http.StatusOK {
+						t.Errorf("a request over %s returned %s, want 200", scheme, res.Status)
+						return
+					}
 					done.Add(1)
 					c.CloseIdleConnections()
 					select {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
@@ -40,18 +41,18 @@ func (s expiringSessions) KeepaliveWithin(ctx context.Context, keys []znode.Sess
 	return s.shorten(s.Sessions.KeepaliveWithin(ctx, keys, delay, timeUp))
 }
 
-// The remaining time of a lease is measured after the response has waited for the session's events, and the next
-// keepalive is due before the lease ends.
+// A session's lease ends in 3,001 ms, and an unsent event delays its reads by three seconds. Reads of the session then
+// report the 1 ms that remains. A keepalive is not delayed, so it reports 3,001 ms, and it asks for the next keepalive
+// within half of that time.
 func TestSessionRoutesDoNotOverstateALease(t *testing.T) {
-	for request, want := range map[string]string{
-		"GET /v1/sessions":               `"expires_in_ms":1,`,
-		"GET /v1/sessions/s1":            `"expires_in_ms":1,`,
-		"POST /v1/sessions/ID/keepalive": `"expires_in_ms":3001,"next_keepalive_ms":1`,
+	for request, wantMs := range map[string]int64{
+		"GET /v1/sessions":               1,
+		"GET /v1/sessions/s1":            1,
+		"POST /v1/sessions/ID/keepalive": 3001,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newStreamServer(t, newPipes(), func(c *apitest.Config) {
-				c.Sessions = expiringSessions{c.Sessions, time.Now().Add(3001 * time.Millisecond)}
-			})
+			end := time.Now().Add(3001 * time.Millisecond)
+			w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.Sessions = expiringSessions{c.Sessions, end} })
 			session, key, owner := w.openSession(1)
 			w.run(&key, znode.AddWatchOp(znode.Root, znode.PersistentRecursive))
 			w.do("create /a")
@@ -62,8 +63,23 @@ func TestSessionRoutesDoNotOverstateALease(t *testing.T) {
 			time.AfterFunc(3*time.Second, stuck.Close)
 			res := w.sendRequest(t.Context(), strings.Replace(request, "ID", session, 1), "Holt-Session: "+session)
 			defer res.Body.Close()
-			if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), want) {
-				t.Errorf("%s: got %s, want %s in it", request, body, want)
+			body, err := io.ReadAll(res.Body)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := read[struct {
+				wire.Kept
+				Sessions []wire.Kept
+			}](testResponse{t, request, res.StatusCode, res.Header, string(body)}.is(200))
+			lease := got.Kept
+			if len(got.Sessions) > 0 {
+				lease = got.Sessions[0]
+			}
+			if remaining := time.Until(end).Milliseconds(); lease.ExpiresInMs != wantMs || remaining != wantMs {
+				t.Errorf("%s reported expires_in_ms %d when %d ms remained, want %d for both", request, lease.ExpiresInMs, remaining, wantMs)
+			}
+			if next := lease.NextKeepaliveMs; strings.HasSuffix(request, "/keepalive") && (next < 1 || next > wantMs/2) {
+				t.Errorf("%s reported next_keepalive_ms %d, want 1 to %d", request, next, wantMs/2)
 			}
 		})
 	}

@@ -242,27 +242,32 @@ func TestExportIsConsistentDuringWrites(t *testing.T) {
 }
 
 // An export that the client does not read counts against the stream limit until the server aborts it after
-// AnswerTimeout. The aborted response does not end like a complete one.
+// AnswerTimeout. The client then gets a read error and no trailer, so it cannot mistake the export for a complete one.
 func TestUnreadExportIsAborted(t *testing.T) {
 	tier.Slow(t)
-	var s *server
-	var c net.Conn
-	// The export occupies a stream slot until AnswerTimeout has passed.
-	for _, timeout := range []time.Duration{time.Minute, 2 * time.Second} {
+	stallExport := func(timeout time.Duration) (s *server, res *http.Response, begun time.Time) {
 		s = start(t, func(c *apitest.Config) { c.AnswerTimeout, c.Limits.MaxStreams = timeout, 1 })
 		createChildren(s, 40, 1<<20) // more than sockets hold
-		c = s.raw("GET /v1/tree/app?include=data")
-		if _, err := c.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
+		begun = time.Now()
+		res, err := http.ReadResponse(bufio.NewReader(s.raw("GET /v1/tree/app?include=data")), nil)
+		if err != nil || res.StatusCode != http.StatusOK {
+			t.Fatalf("starting the export returned %v, %v, want 200", res, err)
 		}
-		if timeout == time.Minute {
-			s.do("GET /v1/tree").fails(429, wire.Throttled)
-		}
+		return s, res, begun
 	}
+
+	s, _, _ := stallExport(time.Minute) // This timeout cannot pass before the next request, even on a slow machine.
+	s.do("GET /v1/tree").fails(429, wire.Throttled)
+
+	const timeout = 2 * time.Second
+	s, res, begun := stallExport(timeout)
 	eventually(t, "the export is aborted", func() bool { return s.do("GET /v1/tree?depth=0").status == 200 })
-	rest, err := io.ReadAll(c)
-	if strings.HasSuffix(string(rest), "\r\n0\r\n") || strings.Contains(string(rest), "Holt-Znodes: 41") {
-		t.Errorf("the aborted export of %d bytes (%v) ends like a complete one", len(rest), err)
+	if held := time.Since(begun); held < timeout {
+		t.Errorf("the unread export released its stream slot after %v, want at least %v", held, timeout)
+	}
+	n, err := io.Copy(io.Discard, res.Body)
+	if trailer := res.Trailer.Get("Holt-Znodes"); err == nil || isTimeout(err) || trailer != "" {
+		t.Errorf("the aborted export ended after %d bytes with the error %v and the trailer %q, want a broken connection and no trailer", n, err, trailer)
 	}
 }
 
