@@ -174,6 +174,6 @@ func TestReplicationSurvivesRefusedAppends(t *testing.T) {
 		t.Errorf("with two requests in flight, replication survived %d refused appends; is MaxRPCsInFlight = 1 still needed?", n)
 	}
 	if n := countSurvivedFailures(t, MaxRPCsInFlight, rounds); n < rounds {
-		t.Errorf("with %d request in flight, replication stalled after %d refused appends", MaxRPCsInFlight, n)
+		t.Errorf("with %d request in flight, replication stalled after %d refused appends, want it to survive %d", MaxRPCsInFlight, n, rounds)
 	}
 }

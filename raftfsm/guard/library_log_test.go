@@ -157,7 +157,7 @@ func TestLibraryRenewsItsLeaseWithEmptyHeartbeats(t *testing.T) {
 		}
 		v.wantState(raft.Leader)
 		if got := v.CommitIndex(); got != 0 {
-			t.Errorf("heartbeats alone committed the entries up to %d", got)
+			t.Errorf("after heartbeats alone, CommitIndex() = %d, want 0", got)
 		}
 	})
 }

@@ -6,7 +6,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A snapshot that was delayed in transit, or took long to write, must not replace a newer one.
+// A snapshot that was delayed in transit, or took long to write, must not replace a newer one. Create fails for an
+// older index, also after a restart, and Close fails if a newer snapshot was completed in the meantime. Create accepts
+// the index of the newest snapshot and a later one.
 func TestASnapshotOlderThanTheNewestIsRefused(t *testing.T) {
 	logs := newLogs(t, raft.NewInmemStore())
 	store, err := raft.NewFileSnapshotStore(t.TempDir(), 2, nil)

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// The free space is the number of available blocks times the fragment size, or times the block size if statfs reports
+// no fragment size. For a real directory, FreeBytes returns a positive number.
 func TestFreeBytesUsesTheFragmentSizeIfItIsSet(t *testing.T) {
 	for name, c := range map[string]struct {
 		st   syscall.Statfs_t

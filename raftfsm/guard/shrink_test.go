@@ -89,7 +89,9 @@ func TestShrinkReleasesTheSpaceOfDeletedEntries(t *testing.T) {
 	noError(t, CheckFile(filepath.Join(dir, BoltFile)))
 }
 
-// Shrink replaces raft.db with a new file. A kill or a power loss during the replacement loses no data.
+// Shrink replaces raft.db with a new file. If it is interrupted before the rename or before the rename is durable, it
+// reports a fatal error and the next append fails. After a restart, with or without a power loss, the entries and the
+// term are intact and no replacement file remains.
 func TestShrinkSurvivesACrashAtAnyStep(t *testing.T) {
 	tier.Slow(t)
 	for name, names := range map[string]*volatileFiles{
@@ -126,6 +128,8 @@ func TestShrinkSurvivesACrashAtAnyStep(t *testing.T) {
 	}
 }
 
+// If Shrink cannot create the replacement for raft.db, it returns errShrinkAborted, which is not fatal. The log keeps
+// its contents and accepts appends.
 func TestAnAbortedShrinkLeavesTheLogUsable(t *testing.T) {
 	store, dir := compactedStore(t, osFiles{})
 	defer store.Close()
@@ -145,6 +149,8 @@ type fullSink struct{ raft.SnapshotSink }
 func (fullSink) Close() error  { return syscall.ENOSPC }
 func (fullSink) Cancel() error { return syscall.ENOSPC }
 
+// If closing or canceling a snapshot fails on a full disk, its partial file is truncated and removed. DropOlder removes
+// all snapshots except the newest.
 func TestFailedAndDroppedSnapshotsLeaveNoFiles(t *testing.T) {
 	dir := t.TempDir()
 	files, err := NewSnapFiles(dir, 2, hclog.NewNullLogger())

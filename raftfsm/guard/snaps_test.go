@@ -67,7 +67,7 @@ func TestOnlyADurableSnapshotMovesTheBoundary(t *testing.T) {
 			first, err := logs.FirstIndex()
 			noError(t, err)
 			if moved := first == 11; moved != c.moved {
-				t.Errorf("log begins at %d, want it moved: %v", first, c.moved)
+				t.Errorf("after ending the sink, the log begins at %d, want it to begin at 11: %v", first, c.moved)
 			}
 		})
 	}
@@ -87,10 +87,10 @@ func TestTheSnapshotBoundaryOfTheLogIsRestoredAtStartup(t *testing.T) {
 	noError(t, err)
 	var e raft.Log
 	if err := logs.GetLog(10, &e); err != nil || e.Term != 2 {
-		t.Errorf("entry 10: term %d, %v; want term 2", e.Term, err)
+		t.Errorf("after NewSnaps(), GetLog(10) = term %d, %v; want term 2", e.Term, err)
 	}
 	if first, _ := raw.FirstIndex(); first != 11 {
-		t.Errorf("log begins at %d, want 11", first)
+		t.Errorf("after NewSnaps(), the log begins at %d, want 11", first)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestReapTmpRemovesOnlyIncompleteSnapshots(t *testing.T) {
 	reaped, err := ReapTmp(filepath.Join(dir, SnapshotDir))
 	noError(t, err)
 	if want := []string{partial.ID() + tmpSuffix}; !slices.Equal(reaped, want) {
-		t.Errorf("reaped %v, want %v", reaped, want)
+		t.Errorf("ReapTmp() = %v, want %v", reaped, want)
 	}
 	list, err := snaps.List()
 	noError(t, err)

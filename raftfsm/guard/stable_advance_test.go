@@ -69,8 +69,9 @@ func castVote(s *Stable, term uint64, candidate string) error {
 	return errors.Join(s.SetUint64([]byte(keyVoteTerm), term), s.Set([]byte(keyVoteCandidate), []byte(candidate)))
 }
 
-// SetTermAndVote stores an expected vote in the same transaction as a new term. Raft sees that vote only once it casts it,
-// which then needs no write, or after a restart.
+// SetTermAndVote stores an expected vote in the same transaction as a new term, and does nothing if the term is not
+// new. Raft sees that vote only once it casts it, which then needs no write, or after a restart. A vote for another
+// candidate replaces the expected one.
 func TestVoteStoredWithItsTerm(t *testing.T) {
 	raw := &batchStore{InmemStore: raft.NewInmemStore()}
 	s, _ := newStable(t, raw)

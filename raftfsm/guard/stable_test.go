@@ -114,13 +114,14 @@ func TestVoteSurvivesRestart(t *testing.T) {
 	current, err := again.GetUint64([]byte(keyCurrentTerm))
 	noError(t, err)
 	if term != 7 || string(candidate) != "b" || current != 8 {
-		t.Errorf("vote %d for %q, term %d; want 7 for b, term 8", term, candidate, current)
+		t.Errorf("after a restart, the vote is in term %d for %q and the current term is %d; want 7, b and 8", term, candidate, current)
 	}
 	if err := again.Set([]byte(keyVoteCandidate), []byte("c")); err == nil {
 		t.Errorf("Set(%s) succeeded before the vote's term was set, want an error", keyVoteCandidate)
 	}
 }
 
+// If a bit is flipped in any byte of the stored vote, reading the vote's term fails and reports a fatal error.
 func TestDamagedVoteIsFatal(t *testing.T) {
 	for i := range encodeVote(7, []byte("b")) {
 		raw := raft.NewInmemStore()
@@ -134,6 +135,8 @@ func TestDamagedVoteIsFatal(t *testing.T) {
 	}
 }
 
+// Stall.Longest returns the age of the oldest disk call in progress, or 0 if there is none. Stalled is true if that age
+// exceeds the given limit, unless the limit is 0.
 func TestStallReportsTheLongestRunningCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Stall

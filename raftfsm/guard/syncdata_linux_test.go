@@ -12,8 +12,8 @@ import (
 	"holt/tests/needs"
 )
 
-// The simulated disks replace the real files, so they cannot show that those are synced. Here the kernel fails the sync.
-// A write that reports this error has asked for the sync and waited for its result.
+// If the kernel fails fdatasync with EIO, writing a term, a vote or a log entry to a real data directory returns that
+// error. This shows that each write requests a sync and waits for its result, which the simulated disks cannot show.
 func TestVotesAndEntriesWaitForTheSyncOfTheRealFiles(t *testing.T) {
 	entries := func() []*raft.Log { return []*raft.Log{{Index: 1, Term: 1, Data: []byte("x")}} }
 	for name, write := range map[string]func(*Store) error{

@@ -112,6 +112,8 @@ func hangingLeader(t *testing.T, guarded bool) (replaced bool) {
 	return replaced
 }
 
+// If the leader's disk hangs during an append, the other members elect a new leader within eight seconds and accept
+// writes. The test also confirms that they do not without the guard (hashicorp/raft#503).
 func TestLeaderWithHangingDiskIsReplaced(t *testing.T) {
 	if hangingLeader(t, false) {
 		t.Error("stock raft replaced a leader whose disk hangs; is the guard for #503 still needed?")
@@ -160,6 +162,8 @@ func (p preVotes) RequestPreVote(id raft.ServerID, target raft.ServerAddress, re
 	return p.InmemTransport.RequestPreVote(id, target, req, resp)
 }
 
+// An election over the guarded transport sends pre-vote requests. As a control, an election sends none if the
+// transport's pre-vote interface is hidden from Raft.
 func TestRaftUsesPreVoteThroughTheGuard(t *testing.T) {
 	elect := func(hide bool) (sent int64) {
 		synctest.Test(t, func(t *testing.T) {
@@ -187,6 +191,8 @@ func TestRaftUsesPreVoteThroughTheGuard(t *testing.T) {
 	}
 }
 
+// After the leader is disconnected, calling ElectNow on a follower produces a new leader within a fifth of the
+// heartbeat timeout. Without the call, no leader is elected in that time.
 func TestElectNowDoesNotWaitForTheTimeout(t *testing.T) {
 	const soon = testHeartbeat / 5
 	elect := func(now bool) (led bool) {
@@ -217,6 +223,8 @@ func TestElectNowDoesNotWaitForTheTimeout(t *testing.T) {
 	}
 }
 
+// Transport.Inject passes local requests to Raft's Consumer channel in order. It returns ErrInjectBusy while two
+// requests are waiting, and ErrTransportShutdown after Close.
 func TestInjectDeliversInOrderAndFailsWhenFullOrClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, inner := raft.NewInmemTransport("a")

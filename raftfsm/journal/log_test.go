@@ -122,7 +122,7 @@ func TestAnEntryKeepsAllItsFieldsAcrossACrash(t *testing.T) {
 			var e raft.Log
 			must(t, l.GetLog(w.Index, &e))
 			if !e.AppendedAt.Equal(w.AppendedAt) {
-				t.Errorf("appended at %v, want %v", e.AppendedAt, w.AppendedAt)
+				t.Errorf("after the crash, AppendedAt = %v, want %v", e.AppendedAt, w.AppendedAt)
 			}
 			if e.AppendedAt = w.AppendedAt; fmt.Sprint(e) != fmt.Sprint(*w) {
 				t.Errorf("GetLog() = %+v, want %+v", e, *w)
@@ -187,7 +187,7 @@ func TestAcknowledgedAppendsAreSealedSoon(t *testing.T) {
 				synctest.Wait()
 				m, err := readMarks(&d.file)
 				if err != nil || m.sealed.at < end {
-					t.Errorf("sealed up to %d, %v; want %d", m.sealed.at, err, end)
+					t.Errorf("after 2*SealEvery, the journal is sealed up to %d, %v; want at least %d", m.sealed.at, err, end)
 				}
 				time.Sleep(time.Hour)
 				if later, err := readMarks(&d.file); err != nil || later.number > m.number+1 {
@@ -262,6 +262,7 @@ func TestRestartOnAFullDiskKeepsAcknowledgedEntries(t *testing.T) {
 	})
 }
 
+// Appends that fill 1/FillShare of the journal ten times over reach the backing store in ten batches.
 func TestEntriesAreFlushedToTheBackingStoreInBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFixture(t)

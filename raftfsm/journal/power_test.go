@@ -401,12 +401,14 @@ func TestStartOnAFullDiskDoesNotRelyOnUnsyncedMarks(t *testing.T) {
 			l, err = m.open()
 			must(t, err)
 			if last, _ := l.LastIndex(); last < 2 {
-				t.Fatalf("seed %d: the log ends at %d, and 2 was acknowledged", seed, last)
+				t.Fatalf("seed %d: after the power loss, the log ends at %d, want at least the acknowledged entry 2", seed, last)
 			}
 		}
 	})
 }
 
+// Random appends and deletions are interrupted by kills, power losses, failed syncs and a full backing store. After
+// each change and each restart, the log matches a naive model in which only unacknowledged changes may be lost.
 func TestAcknowledgedDataSurvivesKillsAndPowerLosses(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, max(simSeeds, 1000*tier.SeedCount(t))) {
 		simulate(t, seed)

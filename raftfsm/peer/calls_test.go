@@ -134,8 +134,8 @@ func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// A blocked handler stops the reader, so the pipe and then the queue fill up. Senders then wait until their context
-// ends or the handler continues.
+// While an ordered handler is blocked, Send accepts a bounded amount of data, and then waits until its context ends or
+// the handler continues. Once the handler continues, it receives every accepted message.
 func TestABlockedHandlerHoldsSendersBack(t *testing.T) {
 	for _, size := range []int{10, 100_000} {
 		t.Run(fmt.Sprintf("%d bytes", size), func(t *testing.T) {
@@ -300,7 +300,7 @@ func TestACallEndsWithItsContext(t *testing.T) {
 			t.Errorf("the next Call() = %q, %v, want \"next\"", got, err)
 		}
 		if len(c.pending) != 0 {
-			t.Errorf("%d calls pending, want 0", len(c.pending))
+			t.Errorf("%d calls are pending after all have returned, want 0", len(c.pending))
 		}
 	})
 }

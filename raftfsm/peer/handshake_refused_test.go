@@ -85,6 +85,8 @@ func TestHandshakeRelayedToTheWrongMemberFails(t *testing.T) {
 	}
 }
 
+// The recorded bytes of a successful handshake are replayed to each side. The listener sends only a challenge and
+// disconnects, and the dialer returns ErrAuth.
 func TestAReplayedHandshakeFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()

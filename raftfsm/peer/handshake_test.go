@@ -50,6 +50,9 @@ func TestMembersOfOneClusterConnect(t *testing.T) {
 	})
 }
 
+// A dialer with a wrong or missing secret gets ErrAuth and receives nothing except the challenge. An authenticated
+// dialer gets a RefusedError with the reason if it asks for another member, belongs to another cluster or has the
+// listener's name.
 func TestDialerWithTheWrongSecretNameOrClusterIsRefused(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -128,6 +131,7 @@ func TestDialerRejectsAListenerWithAnotherSecret(t *testing.T) {
 	})
 }
 
+// The listener disconnects a dialer that sends one byte of its hello per second after HandshakeTimeout.
 func TestSlowHandshakeTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -148,12 +152,14 @@ func TestSlowHandshakeTimesOut(t *testing.T) {
 		})
 		io.ReadAll(c)
 		if took := time.Since(start); took != HandshakeTimeout {
-			t.Errorf("disconnected after %v, want %v", took, HandshakeTimeout)
+			t.Errorf("the slow dialer was disconnected after %v, want %v", took, HandshakeTimeout)
 		}
 		trickle.Wait()
 	})
 }
 
+// If the listener never responds, Dial returns ErrAuth after HandshakeTimeout, or DeadlineExceeded if its context
+// expires first.
 func TestDialToASilentListenerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -292,7 +298,7 @@ func TestMembersConnectWithEitherFormOfTheSecret(t *testing.T) {
 			case tt.dials == 0 && !errors.Is(err, ErrAuth):
 				t.Errorf("%s dialed %s and got %v, want ErrAuth", tt.from, tt.to, err)
 			case tt.dials > 0 && (err != nil || dials != tt.dials):
-				t.Errorf("%s dialed %s %d times, want %d: %v", tt.from, tt.to, dials, tt.dials, err)
+				t.Errorf("%s dialed %s %d times and got the error %v, want success after %d dials", tt.from, tt.to, dials, err, tt.dials)
 			}
 			if err == nil {
 				c.Close()

@@ -61,7 +61,7 @@ func TestALineJoinsThePartsOfARequest(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got, err := l.Response(); err != nil || !bytes.Equal(got, bytes.Join(parts, nil)) {
-				t.Errorf("a request of %d parts came back changed, with %d bytes and the error %v", len(parts), len(got), err)
+				t.Errorf("a request of %d parts came back with %d bytes and the error %v, want the joined parts", len(parts), len(got), err)
 			}
 		}
 	})

@@ -10,7 +10,9 @@ import (
 	"time"
 )
 
-// Small messages that would fit must not overtake a large one that waits for space, or it could starve.
+// In a connection's send queue, a small message that would fit must not overtake a large one that waits for space, or
+// the large one could starve. Messages are written in order. Once the queue has failed, its writer and put return the
+// error.
 func TestWaitingMessageIsNotOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutbox()

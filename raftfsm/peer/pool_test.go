@@ -47,7 +47,7 @@ func TestAPoolReusesOneConnectionForAMember(t *testing.T) {
 			t.Errorf("Try() = %p, %t, want the first connection %p", c, ok, first)
 		}
 		if n.Conns() != 1 {
-			t.Errorf("%d connections, want 1", n.Conns())
+			t.Errorf("after repeated Get() calls, %d connections are open, want 1", n.Conns())
 		}
 	})
 }
@@ -73,6 +73,8 @@ func TestAPoolWarnsAboutAMemberThatIsNotServingOnlyAfterAGracePeriod(t *testing.
 	})
 }
 
+// When a member is killed, the pool calls OnDown once, Refused is true for the member's address, and Get waits until
+// its context expires. After the member restarts, Get returns a new, working connection within BackoffMax.
 func TestPoolReportsALostConnectionAndRedials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -176,7 +178,7 @@ func TestDropClosesTheConnectionWithoutCallingOnDown(t *testing.T) {
 		synctest.Wait()
 		p.Drop(at("nobody"))
 		if err := <-waiting; !errors.Is(err, ErrClosed) {
-			t.Errorf("waiting for a dropped target: %v, want ErrClosed", err)
+			t.Errorf("a waiting Get() = %v after its target was dropped, want ErrClosed", err)
 		}
 	})
 }
@@ -193,7 +195,7 @@ func TestAPoolLimitsItsTargetsAndFailsAfterClose(t *testing.T) {
 		}
 		p.Close()
 		if _, err := p.Get(t.Context(), at("m1")); !errors.Is(err, ErrClosed) {
-			t.Errorf("after Close: %v, want ErrClosed", err)
+			t.Errorf("Get() after Close() = %v, want ErrClosed", err)
 		}
 		if _, ok := p.Try(at("m1")); ok {
 			t.Error("Try() returned a connection after Close()")

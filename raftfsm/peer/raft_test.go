@@ -228,7 +228,7 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 		out.Close()
 		synctest.Wait()
 		if n.Conns() != 0 {
-			t.Errorf("%d connections left, want 0", n.Conns())
+			t.Errorf("%d connections are open after both layers were closed, want 0", n.Conns())
 		}
 		if _, err := out.Dial("ash:7", time.Second); err == nil {
 			t.Error("Dial() succeeded on a closed layer")

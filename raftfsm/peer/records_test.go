@@ -37,16 +37,20 @@ func decodeRecords(wire []byte) ([]byte, error) {
 	return io.ReadAll(newRecordConn(bufferConn{buf: bytes.NewBuffer(wire)}, slog.New(slog.DiscardHandler)))
 }
 
+// A recordConn, which splits a stream into checksummed records, delivers writes unchanged, from empty ones to ones that
+// span several records.
 func TestRecordsCarryWritesOfAnySize(t *testing.T) {
 	for _, size := range []int{0, 1, maxRecord, maxRecord + 1, 2*maxRecordBatch + 1} {
 		data := make([]byte, size)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 		if got, err := decodeRecords(encodeRecords(t, data, data)); err != nil || !bytes.Equal(got, slices.Concat(data, data)) {
-			t.Errorf("two writes of %d bytes were read as %d other bytes, error %v", size, len(got), err)
+			t.Errorf("two writes of %d bytes were read as %d bytes, error %v, want the written bytes", size, len(got), err)
 		}
 	}
 }
 
+// If any one bit of a stream of checksummed records is flipped, reading fails with errDamaged and returns no damaged
+// data. Reading also fails if the first record is missing.
 func TestDamagedRecordsAreNeverDelivered(t *testing.T) {
 	message := []byte("limit=100")
 	wire := encodeRecords(t, message, message)

@@ -249,6 +249,8 @@ func TestTLSPortRefusesNonMembers(t *testing.T) {
 	})
 }
 
+// A listener refuses and logs a replay of a recorded TLS connection. It also refuses a handshake that is relayed by a
+// third party that has a valid member certificate but not the shared secret.
 func TestTLSHandshakeCannotBeReplayedOrRelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, clusterCA := peertest.New(), ca(t, "oak")

@@ -55,6 +55,8 @@ func TestConcurrentCallsOverTCPReturnIntactPayloads(t *testing.T) {
 	wg.Wait()
 }
 
+// When a member on a loopback port closes, the pool calls OnDown and Refused changes from false to true. After the
+// member restarts on the same port, Get connects to it again.
 func TestPoolReconnectsToARestartedMemberOverTCP(t *testing.T) {
 	ash := overTCP(t, "ash", echoRoutes())
 	birch := overTCP(t, "birch", echoRoutes())
@@ -92,6 +94,8 @@ func TestPoolReconnectsToARestartedMemberOverTCP(t *testing.T) {
 	}
 }
 
+// With LoopbackOnly and no secret, members connect over loopback. Listening on all interfaces fails, as does a dial
+// whose connection leads to another machine.
 func TestMemberWithoutASecretUsesOnlyLoopback(t *testing.T) {
 	open := Config{Name: "ash", LoopbackOnly: true, Logger: slog.New(slog.DiscardHandler)}
 	open.BindAddr = "0.0.0.0:0"

@@ -114,8 +114,9 @@ func TestContainerSurvivesAConcurrentChildCreation(t *testing.T) {
 	})
 }
 
-// A child is created and deleted between the reaper's scan and its transaction. The rejected deletion does not trigger
-// the retry delay, so a znode with an earlier deadline is still deleted promptly.
+// A child is created and deleted between the reaper's scan and its transaction. The container's deletion is rejected,
+// and the container stays for another ContainerLinger (the linger time). The rejection does not delay the deletion of a
+// znode with an earlier deadline.
 func TestConcurrentUseOfAContainerRestartsItsLingerTime(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/t", time.Second), persistent("/t/a"))

@@ -59,7 +59,7 @@ func TestAShortTTLExpiresPromptlyDespiteABacklogInAnotherSubtree(t *testing.T) {
 		}
 		f.advance(time.Until(expired.Add(keys*time.Second/MaxPerSecond + LeaderGrace + 2*batchPause)))
 		if left := f.remaining(keyPath, keys); left != 0 {
-			f.Errorf("%d keys are left after the time that MaxPerSecond requires", left)
+			f.Errorf("%d keys are left after the time that MaxPerSecond requires, want 0", left)
 		}
 	})
 }
@@ -87,10 +87,10 @@ func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testin
 					f.advance(step)
 				}
 				if left := f.remaining(claimPath, claims); left != 0 {
-					f.Errorf("%d of %d claims exist 3 s after their TTL", left, claims)
+					f.Errorf("%d of %d claims exist 3 s after their TTL, want 0", left, claims)
 				}
 				if left := f.remaining(pathOf, 7*MaxPerSecond/2); left != 0 {
-					f.Errorf("%d of the oldest keys are left, so they got less than half of the deletions", left)
+					f.Errorf("%d of the oldest keys are left, want 0 because they should get half of the deletions", left)
 				}
 			})
 		})

@@ -126,7 +126,8 @@ func TestClockSetbackDelaysExpiry(t *testing.T) {
 	})
 }
 
-// If the leader's clock is ahead of its predecessor's, an empty container is deleted early, but one with a child stays.
+// If the leader's clock jumps ahead, an empty container is deleted before ContainerLinger (the linger time) has really
+// passed. A container with a child stays, and gets the full linger time once it is emptied.
 func TestAClockThatIsAheadCutsTheLingerShort(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"), persistent("/c/a"), container("/used"), persistent("/used/a"))
@@ -146,7 +147,8 @@ func TestAClockThatIsAheadCutsTheLingerShort(t *testing.T) {
 	})
 }
 
-// The znode has expired by the reaper's clock but not by the log's, so its deletion is rejected.
+// The znode has expired by the reaper's clock but not by the log's, so its deletion is rejected. The reaper proposes it
+// at most eight times in a minute, and deletes the znode once the log's clock has caught up.
 func TestRejectedDeletionIsRetriedAfterADelay(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/t", ttl))

@@ -7,7 +7,8 @@ import (
 
 func (f *fake) leap(d time.Duration) { f.set(func() { f.ahead += d }) }
 
-// After a forward clock jump, a znode with a TTL of up to a minute gets one more full TTL.
+// After a forward clock jump past its deadline, a znode with a TTL of up to a minute gets one more full TTL. A znode
+// with a longer TTL is deleted without that delay.
 func TestAClockJumpGivesZnodesWithShortTTLsOneMoreTTL(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/short", 10*time.Second), withTTL("/minute", time.Minute), withTTL("/long", time.Minute+time.Millisecond))

@@ -88,6 +88,8 @@ func TestPassedDeadlineFailsEvenIfSocketIsReady(t *testing.T) {
 	})
 }
 
+// A read times out at a deadline that replaced a later one, whether it was set before or during the read. Plain and
+// wrapped connections behave alike.
 func TestShortenedDeadlineApplies(t *testing.T) {
 	compare(t, func(t *testing.T, c net.Conn, peer *net.TCPConn) {
 		for _, duringRead := range []bool{false, true} {
@@ -136,11 +138,12 @@ func TestAWriteThatTimesOutReturnsTheNumberOfBytesSent(t *testing.T) {
 		requireError(t, err, "write", os.ErrDeadlineExceeded)
 		c.Close()
 		if got, err := io.Copy(io.Discard, peer); err != nil || got != int64(n) {
-			t.Fatalf("Write reported %d bytes, and the peer received %d; error %v", n, got, err)
+			t.Fatalf("Write() reported %d bytes, and the peer received %d with the error %v, want equal counts and no error", n, got, err)
 		}
 	})
 }
 
+// Closing a plain or a wrapped connection makes its blocked read return net.ErrClosed.
 func TestCloseEndsRead(t *testing.T) {
 	compare(t, func(t *testing.T, c net.Conn, _ *net.TCPConn) {
 		time.AfterFunc(brief, func() { c.Close() })

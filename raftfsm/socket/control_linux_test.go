@@ -44,6 +44,8 @@ func fillBuffers(c net.Conn) (written int64) {
 	return written
 }
 
+// Unacknowledged is positive, and at most the number of bytes written, while the peer does not read and the buffers are
+// full. It returns to 0 once the peer has read everything.
 func TestUnacknowledgedCountsTheSendBuffer(t *testing.T) {
 	c, peer := connectedPair(t)
 	control := socket.ControlOf(c)
@@ -57,6 +59,8 @@ func TestUnacknowledgedCountsTheSendBuffer(t *testing.T) {
 	waitFor(t, "everything is acknowledged", func() bool { return control.Unacknowledged() == 0 })
 }
 
+// After ResetOnClose(true), Close discards unsent data and the peer gets ECONNRESET. If the option is turned off again,
+// the peer receives all the data.
 func TestResetOnCloseDiscardsTheSendBuffer(t *testing.T) {
 	for _, reset := range []bool{false, true} {
 		c, peer := connectedPair(t)

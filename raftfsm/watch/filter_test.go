@@ -94,7 +94,7 @@ func TestSessionStream(t *testing.T) {
 	one, two := r.subscribe(Filter{Session: o}, r.Zxid()), r.subscribe(Filter{Session: o2, Recursive: true, Paths: paths("/")}, 0)
 	twice := r.subscribe(Filter{Session: o}, 3)
 	if n, sessions := r.hub.Streams(); n != 3 || sessions != 2 {
-		t.Errorf("%d streams of %d sessions, want 3 of 2", n, sessions)
+		t.Errorf("Streams() = %d streams of %d sessions, want 3 of 2", n, sessions)
 	}
 
 	r.doAs(k2, znode.CreateOp(znode.MustPath("/a/e"), "", znode.Ephemeral)) // 8

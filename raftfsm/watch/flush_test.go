@@ -53,7 +53,7 @@ func (r *rig) startFlushed(ctx context.Context, o znode.Owner, z znode.Zxid) (en
 func (r *rig) wantFlushed(what string, ended func() bool, want bool) {
 	r.Helper()
 	if ended() != want {
-		r.Errorf("%s: flushed %t, want %t", what, !want, want)
+		r.Errorf("%s: Flushed() has returned = %t, want %t", what, !want, want)
 	}
 }
 
@@ -193,6 +193,8 @@ func TestPublishIgnoresAnOlderState(t *testing.T) {
 	})
 }
 
+// A blocked Flushed call returns context.Canceled when its context is canceled, and ErrClosed when the hub is closed.
+// Neither call remains registered.
 func TestFlushedReturnsOnCancelOrClose(t *testing.T) {
 	runFlushTest(t, func(t *testing.T, r *rig, o znode.Owner) {
 		r.subscribe(Filter{Session: o}, r.Zxid())

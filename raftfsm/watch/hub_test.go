@@ -39,7 +39,7 @@ func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 	buf := make([]*Message, 1000)
 	n, upTo, _ := s.Take(buf)
 	if n != MaxPending || upTo != buf[n-1].Zxid || !ready(s) {
-		t.Errorf("%d messages up to %d first, want the queue up to %d and more to come", n, upTo, buf[n-1].Zxid)
+		t.Errorf("the first Take() returned %d messages up to %d, want the queue up to %d and more to come", n, upTo, buf[n-1].Zxid)
 	}
 	r.want(s, lines(2+MaxPending, 101+MaxPending)...)
 	if s.behind || cap(s.pending) > maxIdleQueue {
@@ -282,7 +282,7 @@ func TestABookmarkNeverPassesAnUntakenMessage(t *testing.T) {
 	take := func(wantN int, want znode.Zxid) {
 		t.Helper()
 		if n, upTo, _ := s.Take(buf); n != wantN || upTo != want {
-			t.Errorf("%d messages up to %d, want %d up to %d", n, upTo, wantN, want)
+			t.Errorf("Take() returned %d messages up to %d, want %d up to %d", n, upTo, wantN, want)
 		}
 	}
 	take(0, 2)

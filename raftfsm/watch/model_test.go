@@ -16,6 +16,9 @@ import (
 // The naive model keeps every record and scans them all to find a subscription's expected messages. Transactions,
 // filters, starting points, delays and lifetimes are random. One writer and many subscribers run concurrently.
 
+// Concurrent subscribers with random filters and starting points receive exactly the messages that a scan of all
+// records selects, both live and from the event buffer. The positions that Take reports never go back or pass an
+// undelivered message.
 func TestHubMatchesNaiveModel(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runModelTest(t, seed, 2500, 40) })

@@ -30,7 +30,7 @@ func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
 	}
 	r.hub.Close() // It waits for the workers.
 	if len(taken) != subscriptions {
-		t.Errorf("%d of %d subscriptions were pushed", len(taken), subscriptions)
+		t.Errorf("%d of %d subscriptions had their callback called, want all", len(taken), subscriptions)
 	}
 	for s, n := range taken {
 		if woken := ready(s); n != writes || woken {

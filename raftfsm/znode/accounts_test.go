@@ -79,6 +79,9 @@ func applyToModel(model map[string]*modelAccount, caller string, c AccountChange
 	return OK
 }
 
+// Random changes to users and tokens, by the superuser and by ordinary users, give the same codes and accounts as a
+// naive model. The digest changes exactly on success, earlier states are unaffected, and the accounts survive
+// snapshots.
 func TestAccountsMatchANaiveModel(t *testing.T) {
 	const tokens = 6
 	rng, r, model := rand.New(rand.NewPCG(1, 2)), accountRig(t), map[string]*modelAccount{}
@@ -138,6 +141,8 @@ func TestTheStateDigestCoversAccountsAndTheirTokens(t *testing.T) {
 	}
 }
 
+// An account with MaxAccountTokens tokens gets QuotaExceeded for another one. Once a token has expired, the new token
+// replaces it.
 func TestExpiredTokensMakeRoomForNewOnes(t *testing.T) {
 	r := accountRig(t).at(1000)
 	r.changeAs("root", AccountChange{Action: SetUser, User: "ann"})
@@ -248,7 +253,7 @@ func TestTheIndexOfDigestEntriesFollowsTheTree(t *testing.T) {
 					want = want || slices.Contains(slices.Collect(n.acl.DigestUsers()), user)
 				}
 				if s.HasDigestEntry(user) != want {
-					t.Fatalf("step %d: HasDigestEntry(%s) is not %t", step, user, want)
+					t.Fatalf("step %d: HasDigestEntry(%s) = %t, want %t", step, user, !want, want)
 				}
 			}
 		}

@@ -56,7 +56,9 @@ var sampleIdentities = []struct{ is, isNot acl.ID }{
 	{acl.ID{Scheme: acl.X509, Name: "CN=bob"}, acl.ID{Scheme: acl.X509, Name: "CN=bobby"}},
 }
 
-// One permission at a time is removed from one znode. Each op must need exactly the permissions in requiredPerms.
+// One permission at a time is removed from one znode. Each op must need exactly the permissions in requiredPerms, for
+// digest, ip and x509 identities. An anonymous or different identity has none of the ACL's permissions, and the
+// superuser is always allowed. A denial reports the path but not the znode.
 func TestPermissionMatrix(t *testing.T) {
 	perms := []acl.Perms{acl.Read, acl.Write, acl.Create, acl.Delete, acl.Admin}
 	for _, tt := range requiredPerms {
@@ -214,7 +216,8 @@ func goldenACLs(t testing.TB) *rig {
 	return r
 }
 
-// A snapshot stores a shared ACL once for all znodes, and keeps the ACLs of events. A restore keeps ACLs too.
+// A snapshot stores a shared ACL once for all znodes, and keeps the ACLs of events. A restore keeps ACLs too, and
+// damage to such a snapshot is detected.
 func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 	tier.Slow(t)
 	r := newRigWithNewestRules(t)

@@ -71,7 +71,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// These are the successful counterparts of the cases in TestRefusals.
+// A set, delete or check succeeds if its condition on the znode's version, czxid or existence holds. The result
+// contains the znode, if there is one, and does not report it as created.
 func TestOpsSucceedWhenPreconditionsHold(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -161,8 +162,9 @@ func queueAt(p, data string) Op {
 	return QueueOp(to, data)
 }
 
-// Repeating a queue op returns the session's existing entry, and updates its data if that differs. Another session or
-// prefix gets its own entry, as does an op after the entry was deleted. The oldest rules reject the op.
+// A queue op creates a sequential entry, and its missing parent as a container. Repeating the op returns the session's
+// existing entry, and updates its data if that differs. Another session or prefix gets its own entry, as does an op
+// after the entry was deleted. The oldest rules reject the op.
 func TestQueueOpCreatesOneEntryPerSessionAndPrefix(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	r.open("ann", "bob")

@@ -27,7 +27,7 @@ func leaf(dir, name, data string, czxid uint64) raw {
 	return appendNums(appendString(appendString(b, name), data), czxid, 1)
 }
 
-// set appends the fields of a modified znode. Call it before more.
+// set appends the fields of a modified znode. Call it before withExtraFields.
 func (r raw) set(mzxid, version uint64) raw {
 	r[0] |= flagModified
 	return appendNums(r, mzxid, 1, version)
@@ -38,7 +38,7 @@ func (r raw) withExtraFields(pzxid, created, children uint64) raw {
 	return appendNums(r, pzxid, created, children, 0)
 }
 
-// acl sets the znode's aversion. Call it directly after more.
+// acl sets the znode's aversion. Call it directly after withExtraFields.
 func (r raw) acl(aversion byte) raw {
 	r[len(r)-1] = aversion
 	return r
@@ -59,8 +59,9 @@ func crafted(zxid, count uint64, nodes ...raw) []byte {
 	return sealed(append(b, sectionEnd))
 }
 
-// The decoder accepts valid trees, and rejects invalid ones even if the checksum is correct. Each group starts with a
-// valid case to compare with. Every case runs in formats 1 to 3, which differ in the sections after the znodes.
+// The snapshot decoder accepts valid trees, which encode to the expected bytes again, and rejects invalid trees and
+// headers even if the checksum is correct. Every case runs in formats 1 to 3, which differ in the sections after the
+// znodes.
 func TestTheDecoderValidatesTrees(t *testing.T) {
 	root := func(children uint64) raw { return leaf("=", "", "", 0).withExtraFields(9, children, children) }
 	a := func() raw { return leaf("=", "a", "", 1) }

@@ -91,7 +91,8 @@ func TestTheDigestIsChangedByAnEndedSessionButNotByARejectedTransaction(t *testi
 	}
 }
 
-// Changing any field of a znode, session, tombstone or watch changes its hash.
+// Changing a field of a znode, session, tombstone or watch changes its hash. The znode's fields nameAt, past, borrowed
+// and trail are not tested.
 func TestEveryFieldIsInTheDigest(t *testing.T) {
 	n := &Znode{text: "/a/bdata", pathLen: 4, nameAt: 3, czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 1, extra: &znodeExtra{}}
 	w := &Watch{Path: path("/a"), Mode: DataWatch, Owner: 1}

@@ -35,12 +35,13 @@ func TestCheckDocumentPassesOnlyForTheCurrentTagOfTheSubtree(t *testing.T) {
 		seen[current] = contents
 		for tag := range seen {
 			if code := r.try(CheckDocumentOp(path("/a"), tag)).Code; (code == OK) != (tag == current) {
-				t.Fatalf("the check of %s returned %v for a document with the tag %s", tag, code, current)
+				t.Fatalf("the check of %s returned %v for a document with the tag %s, want ok exactly if the tags are equal", tag, code, current)
 			}
 		}
 	}
 }
 
+// A transaction can check a subtree of MaxDocumentZnodes/2 znodes twice, but a third check fails with TooLarge.
 func TestCheckDocumentOpsInOneTransactionShareMaxDocumentZnodes(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	ops := []Op{create("/a")}
