@@ -9,6 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// Each get, exists and children op returns the state as the preceding ops of its transaction left it, without the
+// effects of later ops. The other ops also return their results, such as the session name for check_session.
 func TestReadsInATransactionSeeOnlyEarlierOps(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -50,6 +52,8 @@ func TestReadsInATransactionSeeOnlyEarlierOps(t *testing.T) {
 	}
 }
 
+// A read-only transaction leaves the state and the zxid unchanged, whether it succeeds or fails. A get or children op
+// on a missing znode fails the whole transaction with 404.
 func TestATransactionThatOnlyReadsChangesNothing(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -88,6 +92,9 @@ func TestReadsInATransactionHaveALimit(t *testing.T) {
 	}
 }
 
+// A transaction with a check_session op succeeds while the named session is open. If that session is closed or unknown,
+// it fails with 410, names the failed op and creates nothing. If the request's own session is closed, the 410 names no
+// op.
 func TestCheckSessionMakesATransactionDependOnASession(t *testing.T) {
 	s := start(t)
 	mine, other := s.open(), s.open()

@@ -15,6 +15,8 @@ func txn(ops ...string) string {
 	return "POST /v1/txn\nContent-Type: application/json\n\n{\"ops\":[" + strings.Join(ops, ",") + "]}"
 }
 
+// A successful transaction applies all its ops at one zxid and returns a result for each. If one op fails, no op is
+// applied, and the problem reports the failed op and each op's outcome.
 func TestATransactionIsAllOrNothing(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\none").is(201)
@@ -66,6 +68,8 @@ func TestTheStatusOfATransactionIsThatOfTheOpThatWasRefused(t *testing.T) {
 	}
 }
 
+// A malformed transaction gets 400 and an oversized one 413, without a Raft proposal, and the error does not repeat a
+// value that may be a session ID. Transactions at the data limit or with 1,024 ops are accepted.
 func TestInvalidTransactionsAreRejectedWithoutAProposal(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	s.do("PUT /v1/znodes/a").is(201)
@@ -204,7 +208,7 @@ func TestPutOpCreatesOrReplaces(t *testing.T) {
 	s.do(txn(second)).fails(404, wire.NoNode)
 	for i, result := range read[wire.TxnDone](s.do(txn(first, second)).is(200)).Results {
 		if result.Op != "put" || result.Stat.Version != int64(i) {
-			t.Errorf("result %d = %+v, want a put with that version", i, result)
+			t.Errorf("result %d = %+v, want a put with version %d", i, result, i)
 		}
 	}
 	for _, fields := range []string{``, `,"data":"","version":1`, `,"data":"","mode":"persistent_sequential"`} {

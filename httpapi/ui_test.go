@@ -45,6 +45,7 @@ func TestWebUIIsServedAndBrowsersAreRedirectedToIt(t *testing.T) {
 	s.do("GET /ui/\nHost: evil.example").fails(421, wire.WrongHost)
 }
 
+// Without a web UI, the /ui routes return 501, and a browser that requests / gets 404 instead of a redirect.
 func TestDisabledWebUIReturns501(t *testing.T) {
 	s := start(t)
 	for _, target := range []string{"/ui", "/ui/", "/ui/config.json"} {

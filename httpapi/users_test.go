@@ -79,8 +79,10 @@ func TestAccessSurvivesAPasswordChange(t *testing.T) {
 	s.do("GET /v1/znodes/team"+basicAuth("ann", "new")).fails(403, wire.NoAuth)
 }
 
-// An account overrides the users file, even after its removal. Other names are accepted unverified, unless there is a users
-// file or logins are required.
+// A name that has an account can log in only with the account's password, even if the users file lists another. After
+// the account is removed, the name is rejected until the account is created again. A name without an account is
+// accepted unverified by default, verified against the users file if there is one, and otherwise rejected if logins are
+// required. A name with a control character is always rejected.
 func TestWhichNamesCanLogIn(t *testing.T) {
 	tier.Slow(t)
 	const account, fileUser, unverified, rejected = "user:ann digest ip world", "digest user:fay ip world", "digest ip world", ""
@@ -220,8 +222,8 @@ func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
 	}
 }
 
-// A token works as a bearer token or as its user's password, until it is revoked or the user is removed. Its secret is not
-// stored.
+// A token works as a bearer token or as its own user's password, until it is revoked or the user is removed. It is
+// rejected as another user's password. Its secret does not appear in the token list, the state or the log.
 func TestTokenLogins(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann", "pay")
@@ -347,7 +349,7 @@ func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	s.putUser("ann", basic("root"), `{}`).fails(503, wire.Behind)
 	s.do("PUT /v1/tree/a\nContent-Type: application/x-ndjson\n\n" + `{"path":"/a","mode":"persistent","data":"","acl":[{"scheme":"group","id":"g","perms":"r"}]}`)
 	if text := log.take(); text != "" {
-		t.Errorf("the log has %q, want nothing", text)
+		t.Errorf("after the writes that need cluster version 8, the Raft log has %q, want nothing", text)
 	}
 	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay")).is(201)
 	var logged command.Command
@@ -355,7 +357,7 @@ func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 		t.Fatal(err)
 	}
 	if txn := logged.Txns[0]; txn.Who == "" || txn.Who != txn.Who.Legacy() || txn.NeedsSeventhRules() {
-		t.Errorf("an older member cannot decode %+v", txn)
+		t.Errorf("the logged transaction is %+v, want one with identities that an older member can decode", txn)
 	}
 }
 
@@ -397,6 +399,8 @@ func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
 	s.do("PUT /v1/znodes/a"+basic("root")).fails(503, wire.NoLeader) // The login was accepted.
 }
 
+// A member that has no state yet cannot verify an account's password or token, so it returns 503 for such a login in
+// each login configuration. A wrong password for the configured superuser still gets 401.
 func TestMemberThatHasNotLoadedAccountsReturns503InsteadOf401(t *testing.T) {
 	for name, configure := range map[string]func(*apitest.Config){
 		"optional logins": func(*apitest.Config) {},
@@ -424,6 +428,8 @@ func TestMemberThatHasNotLoadedAccountsReturns503InsteadOf401(t *testing.T) {
 	}
 }
 
+// The superuser requests a session while the member has no state yet. Once the member has caught up, the session is
+// opened and is listed with the user root.
 func TestASessionThatIsOpenedWhileTheMemberCatchesUpHasItsUser(t *testing.T) {
 	s := start(t, withAccounts)
 	s.Fail(apitest.Faults{State: command.ErrBehind, Hold: true})
@@ -445,12 +451,12 @@ func TestUserRemovalResponseIsDelayedByALaggingMember(t *testing.T) {
 	began := time.Now()
 	s.do("DELETE /v1/users/ann" + basic("root")).is(204)
 	if took := time.Since(began); took < time.Second {
-		t.Errorf("the response came after %s, although a member has not applied the removal", took)
+		t.Errorf("the response came after %s, want at least 1s because a member has not applied the removal", took)
 	}
 }
 
-// A superuser login with the password from the users file gets a 401 that mentions HOLT_SUPER. Another wrong password gets
-// no such hint.
+// The users file lists the superuser with a password that differs from the configured one. A login with the file's
+// password gets a 401 that mentions HOLT_SUPER, and a login with another wrong password gets a 401 without that hint.
 func TestTheSuperusersPasswordInTheUsersFileIsExplained(t *testing.T) {
 	s := start(t, withAccounts, func(c *apitest.Config) { c.Login.Users = &fakeUsers{of: map[string]string{"root": "changed"}} })
 	for password, explained := range map[string]bool{"changed": true, "guess": false} {

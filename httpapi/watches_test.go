@@ -67,6 +67,8 @@ func TestSettingAWatchReturnsTheWatchedState(t *testing.T) {
 	s.do("HEAD /v1/sessions/" + o.ID + "/watches").is(200).wantBody("")
 }
 
+// DELETE removes the session's watch of one mode, or all its watches on the path if no mode is given, and leaves other
+// sessions' watches alone. Removing a missing watch returns 404. Malformed requests get 400, and an oversized body 413.
 func TestWatchesCanBeRemovedAndInvalidWatchRequestsAreRejected(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -147,6 +149,8 @@ func TestSessionWatchesAreLimitedButEphemeralsExceedTheLegacyLimit(t *testing.T)
 	}
 }
 
+// GET /v1/watches lists the watches of all sessions. It filters by exact path, pages with limit, after and the Link
+// header, and rejects invalid parameters with 400.
 func TestWatchListIsFilteredAndPaged(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -201,7 +205,9 @@ func TestWatchListIsFilteredAndPaged(t *testing.T) {
 	}
 }
 
-// An ephemeral znode needs a session, cannot have children, and is deleted when the session expires.
+// An ephemeral znode needs a session, reports that session as its owner, cannot have children, and can be written by
+// other callers. When the session expires, its ephemeral znodes are deleted, its persistent ones remain, and a further
+// create gets 410.
 func TestEphemerals(t *testing.T) {
 	s := start(t)
 	o := s.open()

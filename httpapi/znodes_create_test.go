@@ -10,7 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// POST and transactions support all modes, and PUT those that are not sequential.
+// POST and transactions support all modes, and PUT those that are not sequential. GET, a get op and a listing of
+// children report the mode and TTL. Parents that are created along the way are empty persistent znodes.
 func TestEveryModeCanBeCreatedAndReadBack(t *testing.T) {
 	for _, c := range []struct {
 		mode, query, field string // the mode, and its TTL as a parameter and as a JSON field
@@ -75,6 +76,8 @@ func TestPutKeepsTheModeOfAnExistingZnode(t *testing.T) {
 	}
 }
 
+// Invalid mode, ttl, parents and recursive parameters get 400, as do creation parameters together with If-Match.
+// Creating parents under an ephemeral znode gets 409. None of these requests changes the state.
 func TestInvalidCreateAndDeleteParametersAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()

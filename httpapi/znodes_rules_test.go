@@ -12,8 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
-// With RequirePreconditionInTxns, each set or delete in a transaction or pipeline needs a version or an earlier check of its
-// path.
+// With RequirePreconditionInTxns, each set or delete in a transaction or pipeline needs a version or an earlier check
+// of its path. Otherwise it fails with 428. RequirePrecondition alone does not affect transactions.
 func TestRequirePreconditionInTransactions(t *testing.T) {
 	both := func(c *apitest.Config) { c.RequirePrecondition, c.RequirePreconditionInTxns = true, true }
 	s := start(t, both)
@@ -44,9 +44,10 @@ func TestRequirePreconditionInTransactions(t *testing.T) {
 	s.do(txn(`{"op":"create","path":"/a"}`, set, del)).is(200)
 }
 
-// After a session has ended, repeating a keyed write that affected only its ephemeral znodes returns 410, as does
-// repeating the request that opened it. A replayed 201 would suggest that a lock is still held. A write with a lasting
-// effect is replayed unchanged.
+// After a session has ended, repeating a write with an idempotency key returns 410 if the write only created or changed
+// ephemeral znodes of that session, because a replayed 201 would suggest that a lock is still held. Repeating the
+// request that opened an ended session also returns 410. A write with a lasting effect, such as a delete or a change to
+// a persistent znode, is replayed unchanged.
 func TestReplayOfAnEphemeralWriteFailsAfterItsSessionEnds(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -102,7 +103,9 @@ func TestReplayOfAnEphemeralWriteFailsAfterItsSessionEnds(t *testing.T) {
 	s.do(keyed("PUT /v1/znodes/lock?mode=ephemeral"+as, "another")).fails(410, wire.SessionExpired)
 }
 
-// If the znode is persistent or belongs to another session, the error names the owner and explains how to replace it.
+// A PUT with mode=ephemeral creates a znode or updates one that the session owns. If the znode is persistent or belongs
+// to another session, the PUT fails with 409, reports the owner, if any, and advises deleting and creating the znode in
+// one transaction, which succeeds.
 func TestEphemeralPutUpdatesOnlyTheSessionsOwnZnode(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()

@@ -8,6 +8,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// PUT, GET, HEAD and DELETE return the expected status, ETag and stat headers over the life of a znode. A znode with a
+// child cannot be deleted, and a deleted znode returns 404.
 func TestAZnodeIsWrittenReadAndDeleted(t *testing.T) {
 	s := start(t)
 	s.do("HEAD /v1/znodes/app").is(404).has("Holt-Zxid", "0")
@@ -45,7 +47,7 @@ func TestPathsAreUnescapedAndInvalidOnesAreRejectedInsteadOfCleaned(t *testing.T
 	s.do("GET /v1/znodes/a/b").is(200).wantBody("both")
 	s.do("PUT /v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6").is(201).has("Location", "/v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6")
 	if path := read[wire.Znode](s.do("GET /v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6?format=json").is(200)).Path; path != "/ä ?#%🐦" {
-		t.Errorf("the path is %q, want the unescaped name", path)
+		t.Errorf("the path is %q, want %q", path, "/ä ?#%🐦")
 	}
 	for _, path := range []string{
 		"/a//b", "//a", "/a/", "/a/.", "/a/..", "/a/../a", "/a/%2e%2e/a", "/a%2F%2Fb", "/a/%2F", "/%00", "/%1f", "/%7f",
@@ -64,6 +66,8 @@ func TestPathsAreUnescapedAndInvalidOnesAreRejectedInsteadOfCleaned(t *testing.T
 	}
 }
 
+// A PUT or DELETE succeeds if its If-Match or If-None-Match header holds, and fails with 412 if it does not. A
+// malformed or unsupported precondition gets 400, and a missing parent 404. A rejected request changes nothing.
 func TestWritesApplyOnlyIfTheirPreconditionsHold(t *testing.T) {
 	for _, c := range []struct {
 		name, request string
@@ -140,6 +144,8 @@ func TestETagOfADeletedZnodeDoesNotMatchItsReplacement(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nIf-Match: 0").is(200)
 }
 
+// With RequirePrecondition, a PUT or DELETE without a precondition header gets 428. POST, which can only create, needs
+// none.
 func TestRequirePreconditionRejectsUnconditionalWrites(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do("PUT /v1/znodes/a").fails(428, wire.PreconditionRequired)
@@ -149,6 +155,8 @@ func TestRequirePreconditionRejectsUnconditionalWrites(t *testing.T) {
 	s.do("POST /v1/znodes/a").is(201)
 }
 
+// A read of a znode or of its children returns 304 if If-None-Match matches the ETag, 200 if it does not, and 400 if
+// the header is malformed. A listing that includes the children's data returns 200 despite the matching ETag.
 func TestAReadWithAMatchingETagReturns304(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -186,6 +194,8 @@ func TestAZnodeIsReadableRawOrAsJSON(t *testing.T) {
 	s.do("HEAD /v1/znodes/text?format=json").is(200).wantBody("").has("Content-Type", "application/json")
 }
 
+// POST creates a znode, and fails if the znode exists or its parent is missing. In a sequential mode it appends a
+// counter to the last path segment, which may be empty or "..".
 func TestPostCreatesPlainAndSequentialZnodes(t *testing.T) {
 	s := start(t)
 	s.do("POST /v1/znodes/q\n\ndata").is(201).has("Location", "/v1/znodes/q")
@@ -203,6 +213,8 @@ func TestPostCreatesPlainAndSequentialZnodes(t *testing.T) {
 	}
 }
 
+// For a PUT with a mode or TTL, mode_applied is true if the znode has that mode and TTL afterwards, and false if an
+// existing znode has kept different ones. A PUT without either omits the field.
 func TestPutReportsWhetherItsModeIsInEffect(t *testing.T) {
 	s := start(t)
 	for _, c := range []struct {
@@ -229,6 +241,8 @@ func TestPutReportsWhetherItsModeIsInEffect(t *testing.T) {
 	}
 }
 
+// A GET of a znode, its children, its ACL or its lock returns 200 if If-Match matches the ETag, 412 if it does not, and
+// 400 if the header is malformed. If-Match is evaluated before If-None-Match, and a missing znode still returns 404.
 func TestReadsEvaluateIfMatch(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
@@ -247,6 +261,7 @@ func TestReadsEvaluateIfMatch(t *testing.T) {
 	s.do("POST /v1/znodes/a/\nIf-Match: *").is(400)
 }
 
+// A GET of a znode returns "Vary: Accept", unless the format parameter selects the representation.
 func TestNegotiatedResponsesVaryByAccept(t *testing.T) {
 	s := start(t)
 	for _, header := range []string{"", "\nAccept: application/json", "\nIf-None-Match: *"} {
@@ -255,6 +270,8 @@ func TestNegotiatedResponsesVaryByAccept(t *testing.T) {
 	s.do("GET /v1/znodes?format=raw").has("Vary", "")
 }
 
+// The error detail suggests a fix for mistakes such as a missing parent, a delete of a znode with children or a TTL
+// without a unit. It gives no advice if the advice would not apply to the request.
 func TestErrorsForCommonMistakesSuggestAFix(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a/b?parents=true").is(201)
@@ -272,12 +289,12 @@ func TestErrorsForCommonMistakesSuggestAFix(t *testing.T) {
 		txn + `{"ops":[{"op":"update","path":"/a"}]}`:   "put, set",
 	} {
 		if got := read[wire.Problem](s.do(request)).Detail; !strings.Contains(got, want) {
-			t.Errorf("%s: got %q, want %q in it", request, got, want)
+			t.Errorf("%s: the error detail is %q, want it to contain %q", request, got, want)
 		}
 	}
 	for _, request := range []string{"DELETE /v1/znodes/x/y", "PUT /v1/znodes/x/y\nIf-Match: *", "GET /v1/znodes/locked\nAuthorization: Basic YTpi"} {
 		if got := read[wire.Problem](s.do(request)).Detail; strings.Contains(got, wire.HTTPAdvice) {
-			t.Errorf("%s: got %q, whose advice does not apply", request, got)
+			t.Errorf("%s: the error detail is %q, want no advice, because none applies", request, got)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func TestSetACLGrantsAccessWithoutRevealingHashes(t *testing.T) {
 		return tree.Masked()
 	}
 	if masked(ann) != 0 || masked(bob) != 1 {
-		t.Error("Masked() is wrong, want 0 for ann and 1 for bob")
+		t.Error("Masked() of the exported tree is not 0 for ann, who may see the hash, and 1 for bob, who may not")
 	}
 	page, err := bob.Children(ctx, "/", client.ChildrenQuery{WithACL: true})
 	if err != nil || len(page.Children) != 1 || page.Children[0].ACL[0].ID != "ann:x" {

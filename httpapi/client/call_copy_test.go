@@ -22,7 +22,7 @@ import (
 // errorOf drops the result of a call.
 func errorOf[T any](_ T, err error) error { return err }
 
-// sampleCalls holds one call of each kind that the rules for copies distinguish.
+// sampleCalls holds one call of each kind that the client distinguishes when it decides whether to resend a slow request.
 var sampleCalls = map[string]func(context.Context, *client.Client) error{
 	"read": func(ctx context.Context, c *client.Client) error {
 		return errorOf(c.Get(ctx, "/a", client.Linearizable))
@@ -40,9 +40,9 @@ var sampleCalls = map[string]func(context.Context, *client.Client) error{
 	"transfer": func(ctx context.Context, c *client.Client) error { return errorOf(c.Transfer(ctx, "")) },
 }
 
-// Concurrent calls leave a frozen, cut-off or deposed member, but wait for one that is only slow. Each case bounds the
-// time, the repeated requests and the syncs. A keyless write at a frozen member is not repeated, so its outcome is
-// unknown.
+// Twenty concurrent calls fail over from a frozen, partitioned or deposed member, but wait for one that is only slow.
+// Each case limits the elapsed time and the number of repeated requests and syncs. A write without an idempotency key
+// at a frozen member is not repeated, so its outcome is unknown.
 func TestConcurrentCallsFailOverOnlyFromAFaultyMember(t *testing.T) {
 	const callers, moved = 20, 2500 * time.Millisecond
 	for _, c := range []struct {
@@ -257,8 +257,8 @@ func TestSlowResponseBodyCausesNoFailover(t *testing.T) {
 	})
 }
 
-// A keyless write succeeds at a slow member after the client has chosen another one. Later calls still start at the other
-// member.
+// A write without an idempotency key waits 5 s at a slow member, and the client meanwhile chooses another member. The
+// write then succeeds at the slow member, but later calls still start at the other one.
 func TestLateSuccessDoesNotLeadBackToABadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := &network{answer: func(host string, r *http.Request) (*http.Response, error) {

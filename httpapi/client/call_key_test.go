@@ -22,7 +22,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The outcome is reported as unknown only if an attempt may have been applied and no retry settles it.
+// Put retries across the members with the same idempotency key after broken connections and transient errors, and
+// returns a definite rejection, such as bad_version, at once. It reports an unknown outcome only if an attempt may have
+// been applied and no retry reveals the result.
 func TestWriteIsRetriedWithOneKeyUntilItsOutcomeIsKnown(t *testing.T) {
 	ok, replay := step{status: 200}, step{status: 200, replayed: true}
 	reset, refused, hang := step{err: errReset}, step{err: errDial}, step{hang: true}
@@ -128,8 +130,9 @@ func TestTimedOutWriteIsUnknownOnlyIfItMayHaveBeenApplied(t *testing.T) {
 	}
 }
 
-// After an unknown outcome, repeating the write with its key also returns an unknown outcome during an outage or after a
-// denial. A result from the state machine, such as no_node, ends this. Other keys are unaffected.
+// After a write has returned an unknown outcome, repeating it with the same idempotency key also returns an unknown
+// outcome during an outage or after a denial. Once a repetition gets a result from the state machine, such as no_node,
+// errors are reported as they are. Writes with other keys are unaffected.
 func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := new(script)
@@ -151,10 +154,10 @@ func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 		}{
 			{"no member is reachable", first.Key, step{err: errDial}, client.OutcomeUnknown},
 			{"there is no leader", first.Key, step{status: 503, code: wire.NoLeader}, client.OutcomeUnknown},
-			{"it is denied", first.Key, step{status: 403, code: wire.NoAuth}, client.OutcomeUnknown},
+			{"the write is denied", first.Key, step{status: 403, code: wire.NoAuth}, client.OutcomeUnknown},
 			{"another write", "other", step{status: 403, code: wire.NoAuth}, client.NoAuth},
-			{"the state rejects it", first.Key, step{status: 404, code: wire.NoNode}, client.NoNode},
-			{"it has been settled", first.Key, step{status: 403, code: wire.NoAuth}, client.NoAuth},
+			{"the state machine rejects the write", first.Key, step{status: 404, code: wire.NoNode}, client.NoNode},
+			{"a denial after the result is known", first.Key, step{status: 403, code: wire.NoAuth}, client.NoAuth},
 		} {
 			if err := remove(cl.Keyed(c.key), c.response); client.CodeOf(err) != c.want {
 				t.Errorf("%s: the repeated write returned %v, want %s", c.name, err, c.want)
@@ -241,8 +244,9 @@ func TestOnlyNonIdempotentCallsSendAKey(t *testing.T) {
 	}
 }
 
-// A keyless write gets an unknown outcome instead. A key that the caller supplies replays the same write and is rejected
-// for a different one.
+// If the response to Create, Put, Delete, DeleteTree or Txn is lost, the client retries and returns the result of the
+// first attempt. A write without an idempotency key returns an unknown outcome instead. A key that the caller supplies
+// replays the same write and is rejected for a different one.
 func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -258,7 +262,7 @@ func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 	}
 	s.Lose(1)
 	if _, err := c.Delete(ctx, w.Path, client.Any()); err != nil {
-		t.Errorf("Delete() = %v, want nil", err)
+		t.Errorf("Delete() with a lost response = %v, want nil", err)
 	}
 	s.Lose(1)
 	if _, err := c.Delete(ctx, w.Path, client.Any()); !errors.Is(err, client.NoNode) {
@@ -291,8 +295,9 @@ func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 	}
 }
 
-// If the response to OpenSession is lost, the retry returns the same session and renews it. Errors do not reveal the key,
-// which gives access to the session. A supplied key returns the same session until that session is closed.
+// If the response to OpenSession is lost, the retry returns the same session and renews it. An error does not reveal
+// the idempotency key, which gives access to the session. A key that the caller supplies returns the same session until
+// that session is closed.
 func TestASessionIsOpenedOnce(t *testing.T) {
 	s, c := serve(t)
 	s.Lose(2)
@@ -348,6 +353,8 @@ func TestASessionIsOpenedOnce(t *testing.T) {
 	}
 }
 
+// If the response to RemoveWatch is lost, the call succeeds although its retry finds no watch. A separate second call
+// returns no_watch.
 func TestRemoveWatchSucceedsAfterALostResponse(t *testing.T) {
 	s, c := serve(t)
 	one, err := c.OpenSession(t.Context(), 10*time.Second)
@@ -487,7 +494,7 @@ func TestASuppliedKeyMakesAnOutageAnUnknownOutcome(t *testing.T) {
 			}
 			net.steps["a"] = []step{{status: 403, code: wire.NoAuth}}
 			if _, err := c.Keyed("mine").Delete(t.Context(), "/a", client.Any()); client.CodeOf(err) != client.NoAuth {
-				t.Errorf("after the outage, Delete() = %v, want the rejection", err)
+				t.Errorf("after the outage, Delete() = %v, want no_auth", err)
 			}
 		})
 	}

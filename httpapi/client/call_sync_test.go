@@ -225,6 +225,8 @@ func TestOnlyAServedReadWarnsOfStaleness(t *testing.T) {
 	}
 }
 
+// With TrySync, the only member is unreachable for one second. The first Get or Watch waits for it, returns current
+// data and logs no warning.
 func TestFirstReadAtARestartingMemberIsCurrentAndDoesNotWarn(t *testing.T) {
 	for kind, read := range firstReads {
 		synctest.Test(t, func(t *testing.T) {
@@ -245,7 +247,7 @@ func TestFirstSyncLeavesTimeForAShortCall(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		if _, err := holt.Get(ctx, "/a", client.Local); err != nil || time.Since(began) > 300*time.Millisecond {
-			t.Errorf("Get() = %v after %v, want a result after a third of its time", err, time.Since(began))
+			t.Errorf("Get() = %v after %v, want success within 300ms, a third of the timeout", err, time.Since(began))
 		}
 	})
 }
@@ -285,7 +287,8 @@ func TestRequireSyncOutlastsAnElection(t *testing.T) {
 	})
 }
 
-// Writes, keepalives and cluster calls reach a good member promptly, and sync only where that helps to choose one.
+// With RequireSync, each of these calls succeeds within 250 ms, even if the first endpoint is faulty. A keepalive never
+// syncs, a write syncs only if there are several endpoints to choose from, and RemoveMember and Cluster sync first.
 func TestWritesKeepalivesAndClusterCallsSyncOnlyToChooseAMember(t *testing.T) {
 	put := func(ctx context.Context, c *client.Client) error {
 		_, err := c.Put(ctx, "/a", nil, client.Any())
@@ -365,7 +368,8 @@ func TestARefusalThatIgnoresTheAnnouncedTimeoutIsNotAnUnknownOutcome(t *testing.
 	})
 }
 
-// Only the second connection through the balancer reaches a working member, so the read must reuse it.
+// With TrySync behind a load balancer, only the second connection reaches a working member. The first read succeeds
+// because it reuses the connection on which the sync succeeded.
 func TestFirstReadReusesTheConnectionOfTheSync(t *testing.T) {
 	s, _ := serve(t)
 	bad := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) }))
@@ -380,7 +384,7 @@ func TestFirstReadReusesTheConnectionOfTheSync(t *testing.T) {
 	}}.Start(t, "127.0.0.1:0")
 	holt := connect(t, client.Config{Endpoints: []string{balancer}, FirstSync: client.TrySync})
 	if _, err := holt.Get(t.Context(), "/", client.Local); err != nil {
-		t.Errorf("Get() = %v, want a result from the member that was confirmed", err)
+		t.Errorf("Get() = %v, want success at the member that responded to the sync", err)
 	}
 }
 
@@ -428,8 +432,9 @@ func TestFirstSyncTriesASingleAddressEightTimes(t *testing.T) {
 	})
 }
 
-// With RequireSync, Await keeps trying a member without a quorum for as long as its wait lasts, and returns current data
-// after the recovery. An unreachable member or a rejected login makes it fail.
+// With RequireSync, Await keeps trying a member without a quorum for as long as its wait lasts, and returns current
+// data after the recovery. An unreachable member or a rejected login makes it fail. If the wait ends before the
+// recovery, Await returns no_leader.
 func TestLongPollOutlastsAFailedSync(t *testing.T) {
 	for _, c := range []struct {
 		endpoints string

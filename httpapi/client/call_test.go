@@ -119,6 +119,8 @@ func callMethod(ctx context.Context, c *client.Client, name string) (err error) 
 	return err
 }
 
+// A write with an empty ETag, session ID or path, and KillSession with an empty owner, fail with bad_arguments or
+// bad_version. The existing znode keeps its data.
 func TestEmptyETagSessionPathOrOwnerIsRejected(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -135,7 +137,7 @@ func TestEmptyETagSessionPathOrOwnerIsRejected(t *testing.T) {
 		"owner":                 c.KillSession(ctx, ""),
 	} {
 		if !errors.Is(err, client.BadArguments) && !errors.Is(err, client.BadVersion) {
-			t.Errorf("with an empty %s, the error is %v, want a rejection", name, err)
+			t.Errorf("with an empty %s, the error is %v, want bad_arguments or bad_version", name, err)
 		}
 	}
 	if z, err := c.Get(ctx, "/a", client.Local); err != nil || string(z.Data) != "old" {
@@ -143,7 +145,8 @@ func TestEmptyETagSessionPathOrOwnerIsRejected(t *testing.T) {
 	}
 }
 
-// Restore makes one attempt. Its outcome is unknown only if the member has read the whole backup.
+// Restore makes one attempt at a member that stops responding. It returns an unknown outcome if the member has read the
+// whole backup, and Unreachable if the member has read only a part.
 func TestRestoreGivesUpOnAMemberThatFreezesDuringTheUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for accepted, want := range map[int64]client.Code{1: client.Unreachable, 100: client.OutcomeUnknown} {
@@ -167,6 +170,8 @@ type lateContext struct {
 
 func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
 
+// If the first attempt lasts until the context's deadline, Get returns DeadlineExceeded without trying another member,
+// even though the context's timer has not fired yet.
 func TestNoAttemptBeginsAfterTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := lateContext{t.Context(), time.Now().Add(time.Second)}

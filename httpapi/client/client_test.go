@@ -90,7 +90,7 @@ func TestZnodeLifecycle(t *testing.T) {
 	}
 	st, err := c.Stat(ctx, "/app", client.Local)
 	if err != nil || st.Data != nil || st.Stat != two.Stat {
-		t.Errorf("Stat = %+v, %v; want %+v", st, err, two.Stat)
+		t.Errorf("Stat() = %+v, %v; want no data and the stat %+v", st, err, two.Stat)
 	}
 	if _, err := c.Delete(ctx, "/app", client.Version(0)); !errors.Is(err, client.BadVersion) {
 		t.Errorf("Delete() with a stale version = %v, want bad_version", err)
@@ -108,7 +108,7 @@ func TestSequentialCreatesReturnConsecutiveNames(t *testing.T) {
 	_, c := serve(t)
 	for _, want := range []string{"/job-0000000000", "/job-0000000001"} {
 		if w, err := c.Create(t.Context(), "/job-", nil, client.PersistentSequential); err != nil || w.Path != want {
-			t.Errorf("Create = %+v, %v; want %s", w, err, want)
+			t.Errorf("Create() = %+v, %v; want the path %s", w, err, want)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestPathsArriveAsWritten(t *testing.T) {
 	_, c := serve(t)
 	for _, path := range []string{"/a b", "/a?b=c", "/a#b", "/a%2Fb", "/ä€😀", "/a+b", "/a;b,c", "/a:b@c", `/a"b\c`, "/..."} {
 		if _, err := c.Create(t.Context(), path, []byte(path), client.Persistent); err != nil {
-			t.Fatalf("Create %q: %v", path, err)
+			t.Fatalf("Create(%q) = %v, want success", path, err)
 		}
 		if z, err := c.Get(t.Context(), path, client.Local); err != nil || string(z.Data) != path {
 			t.Errorf("Get(%q) = %+v, %v, want the path as data", path, z, err)
@@ -135,6 +135,8 @@ func TestPathsArriveAsWritten(t *testing.T) {
 	}
 }
 
+// AllChildren yields all children with their stats and data at each page size, starts at Offset if that is set, and
+// yields one no_node error for a missing parent. Children returns the page that Limit, After, Prefix and Offset select.
 func TestChildrenAreListedAcrossPages(t *testing.T) {
 	s, c := serve(t)
 	var want []string
@@ -189,7 +191,8 @@ func TestChildrenAreListedAcrossPages(t *testing.T) {
 	}
 }
 
-// Txn, Sync, Cluster, Limits and Snapshot each succeed against a real server and return its result.
+// Txn, Sync, Cluster, Limits and Snapshot each return the result from a real server. A transaction that the server
+// rejects returns the server's error code.
 func TestTxnSyncClusterLimitsAndSnapshotCalls(t *testing.T) {
 	s, c := serve(t)
 	ctx, data := t.Context(), "AAE="
@@ -239,7 +242,7 @@ func TestSendsTheHighestZxidSeen(t *testing.T) {
 		got = append(got, r.Method+" "+r.Header.Get("Holt-Zxid"))
 	}
 	if want := []string{"PUT ", "GET 1", "GET ", "DELETE 2"}; !slices.Equal(got, want) {
-		t.Errorf("sent %q, want %q", got, want)
+		t.Errorf("the methods and Holt-Zxid headers of the requests are %q, want %q", got, want)
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The client switches without a failed login, and keeps a JWT that is still fresh. An expired JWT in Config.Token fails
-// with the reason.
+// The client switches to the token file's new JWT without a failed login if the old one has expired or is about to, and
+// keeps a JWT that is still fresh. An expired JWT in Config.Token fails with an error that gives the reason.
 func TestTokenFileIsReadAgainWhenItsJWTIsExpiredOrAboutToExpire(t *testing.T) {
 	t.Parallel()
 	node, key := apitest.NewNode(), jwttest.NewKey("k")
@@ -49,11 +49,13 @@ func TestTokenFileIsReadAgainWhenItsJWTIsExpiredOrAboutToExpire(t *testing.T) {
 	}
 	_, err := connect(t, client.Config{Endpoints: []string{server.URL}, Token: sign("ann", -time.Hour)}).WhoAmI(t.Context())
 	if !errors.Is(err, client.AuthFailed) || !strings.Contains(err.Error(), "the JWT expired at") {
-		t.Errorf("WhoAmI() = %v, want the reason for the rejection", err)
+		t.Errorf("WhoAmI() with an expired JWT = %v, want auth_failed with the time of the expiry", err)
 	}
 }
 
-// A leader, a candidate and an observer outlive ten JWTs, each of which ends their open requests.
+// The token file gets a new short-lived JWT ten times, either before the old one expires or after members have begun to
+// reject it. The leader and a waiting candidate keep their sessions, and an observer sees the leader and then its
+// successor without an error. Logins fail only with the late rotation.
 func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 	tier.Slow(t)
 	const lifetime = time.Minute

@@ -106,7 +106,7 @@ func TestWaitersSurviveATLSRotation(t *testing.T) {
 			case err := <-done:
 				t.Fatalf("the call returned %v, want it to reconnect", err)
 			case <-time.After(30 * time.Second):
-				t.Fatal("the call did not reconnect")
+				t.Fatal("the call did not reconnect within 30s")
 			}
 			r.release()
 			for range 3000 { // A watch reports only the changes after it has opened.
@@ -120,7 +120,7 @@ func TestWaitersSurviveATLSRotation(t *testing.T) {
 					secure.backend.Apply(znode.PutOp(znode.MustPath("/new"), ""))
 				}
 			}
-			t.Error("the call did not return")
+			t.Error("the call did not return within 30s of the release")
 		})
 	}
 }
@@ -141,6 +141,8 @@ func TestClientReconnectsWithTheRenewedCertificateWhenTheOldOneIsRejected(t *tes
 	}
 }
 
+// While its key file is incomplete, the client reconnects with its previous certificate. Once the files hold a valid
+// certificate for another subject, it logs in as that subject.
 func TestUnusableTLSFilesAreIgnoredAndANewSubjectIsAdopted(t *testing.T) {
 	r := newTLSRig(t)
 	c := connect(t, r.cfg)

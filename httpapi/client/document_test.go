@@ -12,7 +12,8 @@ import (
 	"holt/httpapi/client/clienttest"
 )
 
-// Every dry run returns the warning, but the client logs it only once per path, and only for the first 100 paths.
+// A dry run of PutDocument reports its changes and creates no znode. If the document causes a warning, every call
+// returns the warning, but the client logs it only once per path, and only for the first 100 paths.
 func TestDryRunOfADocumentWarnsOnceAndWritesNothing(t *testing.T) {
 	s := clienttest.New()
 	t.Cleanup(s.Close)

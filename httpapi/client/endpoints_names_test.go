@@ -34,6 +34,8 @@ func (a *nameAnswer) lookup(ctx context.Context, _ string) ([]string, error) {
 // outlastLookups lets the lookups in the background end before the test does.
 func outlastLookups() { time.Sleep(time.Minute) }
 
+// The first read succeeds without a warning, in each FirstSync mode, although the DNS lookups take longer than
+// Config.Unreachable.
 func TestSlowFirstDNSLookupMayExceedTheUnreachableTimeout(t *testing.T) {
 	for _, delay := range []time.Duration{5 * time.Second, 10 * time.Second} {
 		for _, mode := range []client.FirstSync{client.NoSync, client.TrySync, client.RequireSync} {
@@ -51,6 +53,7 @@ func TestSlowFirstDNSLookupMayExceedTheUnreachableTimeout(t *testing.T) {
 	}
 }
 
+// If the DNS lookup of the only endpoint hangs, Get fails with Unreachable and an error that names the lookup.
 func TestUnfinishedLookupIsNamedAsTheCause(t *testing.T) {
 	for _, mode := range []client.FirstSync{client.NoSync, client.TrySync, client.RequireSync} {
 		synctest.Test(t, func(t *testing.T) {
@@ -58,7 +61,7 @@ func TestUnfinishedLookupIsNamedAsTheCause(t *testing.T) {
 			holt := connect(t, client.Config{Endpoints: []string{"holt"}, FirstSync: mode})
 			client.UseNetwork(holt, (&nameAnswer{delay: time.Hour}).lookup, newMemCluster(t).dial)
 			if _, err := holt.Get(t.Context(), "/", client.Local); !errors.Is(err, client.Unreachable) || !strings.Contains(err.Error(), "lookup of holt") {
-				t.Errorf("with mode %d, Get() = %v, want an error that names the lookup", mode, err)
+				t.Errorf("with mode %d, Get() = %v, want Unreachable with a message that names the lookup", mode, err)
 			}
 		})
 	}

@@ -66,8 +66,8 @@ func callDuringOutage(t *testing.T, holt *client.Client, call string) {
 	time.Sleep(5 * time.Second)
 }
 
-// An outage moves calls from the first endpoint (near) to the second (far). They move back only if the first regains
-// the quorum within 2 s of the second.
+// A loss of quorum moves calls from the first endpoint (near) to the second (far). They move back only if the first
+// regains the quorum within 2 s of the second. The client sends the first endpoint at most three syncs.
 func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 	for _, call := range []string{"read", "keyed", "keyless", "large", "renewal"} {
 		for lag, want := range map[time.Duration]string{
@@ -80,7 +80,7 @@ func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 					holt, sites := connectToTwoSites(t)
 					sites.loseQuorum(3*time.Second, lag)
 					callDuringOutage(t, holt, call)
-					const maxSyncs = 3 // two of the search, and one after the move
+					const maxSyncs = 3 // two while the client looks for a member with a quorum, and one after the move
 					if got, syncs := holt.Endpoint(), sites.nearSyncs.Load(); got != want || syncs > maxSyncs {
 						t.Errorf("later calls start at %s after %d syncs at near, want %s after at most %d", got, syncs, want, maxSyncs)
 					}
@@ -90,8 +90,8 @@ func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 	}
 }
 
-// After an outage, calls move back to their original endpoint (near). After a second outage within a minute, they stay
-// at the other endpoint (far).
+// After an outage, calls move back to their original endpoint (near). They move back again after a second outage that
+// comes more than a minute later, but stay at the other endpoint (far) if it comes sooner.
 func TestCallsReturnAtMostOnceAMinute(t *testing.T) {
 	for pause, want := range map[time.Duration]string{45 * time.Second: "http://far", time.Minute: "http://near"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
 	for _, test := range []struct {
 		name            string
 		use             func(context.Context, *client.Client)
-		outage, refusal time.Duration // A member refuses a request that it has held for the latter.
+		outage, refusal time.Duration // A member refuses a request that it has held for the duration of refusal.
 	}{
 		{"copy of a renewal", holdSession, 400 * time.Millisecond, time.Hour},
 		{"renewal refused after its copy", holdSession, time.Second, 1300 * time.Millisecond},

@@ -84,7 +84,9 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 		ContentLength: int64(len(body)), Request: r}, nil
 }
 
-// Transient errors move a read to the next member. A write without a key moves only if it was certainly not applied.
+// A transient error moves a read to the next member. A write without an idempotency key moves only if it was certainly
+// not applied, and returns an unknown outcome if it may have been. Definite errors, such as no_node, are returned
+// without a failover.
 func TestFailoverOfReadsAndKeylessWrites(t *testing.T) {
 	ok := []step{{status: 200}}
 	problem := func(status int, code wire.Code) []step { return []step{{status: status, code: code}} }
@@ -173,17 +175,18 @@ func TestReadRetriesWithBackoffUntilItsTimeout(t *testing.T) {
 					t.Errorf("Get() = %v, want %q", err, c.want)
 				}
 				if took < c.least || took > c.most {
-					t.Errorf("took %v, want %v to %v", took, c.least, c.most)
+					t.Errorf("Get() took %v, want %v to %v", took, c.least, c.most)
 				}
 				if n := len(net.asked); n < c.asked || n > c.maxAsked {
-					t.Errorf("sent %d requests, want %d to %d", n, c.asked, c.maxAsked)
+					t.Errorf("Get() sent %d requests, want %d to %d", n, c.asked, c.maxAsked)
 				}
 			})
 		})
 	}
 }
 
-// The write is not sent to another member.
+// A write without an idempotency key that gets no response returns an unknown outcome at its deadline. It is not sent
+// to another member.
 func TestHangingKeylessWriteIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{hang: true}}, "b": {{status: 200}}}}

@@ -8,6 +8,8 @@ import (
 	"holt/httpapi/client"
 )
 
+// Find returns the matches in names, ignoring case, from a tree that needs more than one page. A match in data comes
+// with an excerpt, and a missing root yields one no_node error.
 func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 	_, c := serve(t)
 	if _, err := c.LoadTree(t.Context(), "/copy", lines(12_000), client.LoadOptions{}); err != nil { // more than one page
@@ -25,7 +27,7 @@ func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 			want-- // /copy itself
 		}
 		if len(slices.Compact(paths)) != want {
-			t.Errorf("%q is found %d times, want %d", text, len(paths), want)
+			t.Errorf("Find(%q) yielded %d matches, want %d distinct paths", text, len(paths), want)
 		}
 	}
 	var matches, failures int

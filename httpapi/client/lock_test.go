@@ -23,7 +23,8 @@ import (
 	"holt/tests/testutil"
 )
 
-// The context lasts while keepalives succeed, and ends at most one session timeout after the last of them.
+// A held lock's context stays active while keepalives succeed. Once they fail, it ends with session_expired at most one
+// session timeout after the last successful one.
 func TestLockContextEndsBeforeTheSessionCanExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
@@ -113,7 +114,8 @@ func awaitQueueLength(t *testing.T, s *clienttest.Server, want int64) {
 	eventually(t, fmt.Sprintf("the queue has %d entries", want), func() bool { return queueLength(s) == want })
 }
 
-// The entry of a failed TryLock or a cancelled Lock would otherwise block all later waiters.
+// A failed TryLock and a cancelled Lock each delete their entry from the lock queue, where it would block all later
+// waiters.
 func TestAbandonedLockRequestLeavesTheQueue(t *testing.T) {
 	s, c := serve(t)
 	session, err := c.OpenSession(t.Context(), time.Minute)
@@ -205,7 +207,8 @@ func TestExclusiveLockWaitsForAllSharedHolders(t *testing.T) {
 	}
 }
 
-// A removal that takes longer is aborted.
+// A cancelled Lock deletes its queue entry in the background. Session.Close waits for that request for up to a second,
+// and aborts it if it takes longer.
 func TestSessionCloseWaitsUpToASecondForTheRemovalOfALockQueueEntry(t *testing.T) {
 	for delay, wantAborted := range map[time.Duration]bool{100 * time.Millisecond: false, time.Hour: true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -236,7 +239,7 @@ func TestSessionCloseWaitsUpToASecondForTheRemovalOfALockQueueEntry(t *testing.T
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Second, cancel)
 			if _, err := s.Lock(ctx, "/a", client.LockOptions{}); !errors.Is(err, context.Canceled) {
-				t.Fatalf("Lock() = %v, want it to be canceled", err)
+				t.Fatalf("Lock() = %v, want context.Canceled", err)
 			}
 			synctest.Wait()
 			began := time.Now()
@@ -270,8 +273,9 @@ func TestHeldErrReportsTheExpiryImmediatelyAfterAProcessPause(t *testing.T) {
 	})
 }
 
-// A lock holder whose reads of its queue entry are rejected slows to one read a minute, and still notices the entry's
-// deletion. Unless the very first read was denied by an ACL, it first retries at the normal rate for a minute.
+// If a lock holder's reads of its queue entry are rejected, the client logs one warning, slows to one read a minute per
+// holder, and still notices the entry's deletion. Unless the very first read was denied by an ACL, it first retries at
+// the normal rate for a minute.
 func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 	const (
 		holders = 2
@@ -342,7 +346,7 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 				deleted.Store(true)
 				time.Sleep(time.Minute)
 				if err := held.Err(); !errors.Is(err, client.NoNode) {
-					t.Errorf("Err() = %v a minute after the read was allowed, want %v", err, client.NoNode)
+					t.Errorf("Err() = %v a minute after the queue entry was deleted, want %v", err, client.NoNode)
 				}
 			})
 		})

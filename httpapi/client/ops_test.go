@@ -14,7 +14,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Data that is not UTF-8 also survives in a hand-built op, in both a transaction and a pipeline.
+// Ops from CreateOp, SetOp, CheckOp and DeleteOp carry their data and preconditions to the server: a stale ETag gets
+// bad_version, and an invalid precondition gets bad_arguments. Data that is not UTF-8 also arrives intact in a wire.Op
+// literal, in both a transaction and a pipeline.
 func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 	s, c := serve(t)
 	ctx, raw := t.Context(), "caf\xe9"
@@ -66,6 +68,8 @@ func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 	}
 }
 
+// Against a server that never responds, Get, Tree and Backup return Unreachable at the client's timeout, and
+// context.Canceled if the context is cancelled. Neither error matches the other.
 func TestCancellationAndTimeoutAreDistinctErrors(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()

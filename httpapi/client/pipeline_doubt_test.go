@@ -67,8 +67,9 @@ func rejectWith(code string, status int) func(http.ResponseWriter, *bufio.Scanne
 	}
 }
 
-// A line that was sent over a broken connection may have been applied, even if the next connection applies nothing.
-// Without an earlier broken connection, the server's error is reported as it is.
+// A line that was sent over a broken connection may have been applied, so Receive reports an unknown outcome even if
+// the retry gets shutting_down or disk_full. Without an earlier broken connection, the server's error is reported as it
+// is.
 func TestPipelineOutcomeStaysUnknownAfterAFailedRetry(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -90,7 +91,7 @@ func TestPipelineOutcomeStaysUnknownAfterAFailedRetry(t *testing.T) {
 		}
 		p.Close()
 	}
-	// Nothing was sent before this refusal.
+	// No earlier attempt precedes this rejection, so its outcome is known.
 	p := script(t, time.Minute, rejectWith("disk_full", 507)).Pipeline(t.Context())
 	defer p.Close()
 	if err := p.SendText([]byte(`{"op":"create","path":"/a"}`)); err != nil {
@@ -130,7 +131,8 @@ func TestIncompleteLineIsNumberedAcrossReconnections(t *testing.T) {
 	}
 }
 
-// A line is not resent once its stored outcome may have expired.
+// If the connection breaks while a pipeline line is older than maxRetryAge, the line is not resent, because its stored
+// outcome may have expired. Receive reports an unknown outcome.
 func TestALineIsNotSentAgainTooLate(t *testing.T) {
 	var p *Pipeline
 	sent := make(chan struct{})

@@ -111,7 +111,7 @@ func sendAll(t *testing.T, s *clienttest.Server, endpoint string, lines int) (in
 			t.Fatalf("result %d is %s (%v), want ok with that line number and ID %q", i, r.Text, err, want)
 		}
 		if n := s.State().Tree.Get(znode.MustPath(fmt.Sprintf("/n%d", i))); n == nil || !strings.Contains(line(i), `"`+n.Data()+`"`) {
-			t.Fatalf("line %d was acknowledged, but its znode is %v", i, n)
+			t.Fatalf("line %d was acknowledged, but its znode is %v, want one with the line's data", i, n)
 		}
 	}
 }

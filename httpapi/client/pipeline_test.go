@@ -62,6 +62,8 @@ func checkResults(t *testing.T, p *client.Pipeline, n int) (replayed int) {
 	return replayed
 }
 
+// A pipeline applies 3,000 lines in order and returns their results in order. After CloseSend, Receive ends with EOF
+// and Send fails.
 func TestPipelineReturnsOneResultPerLine(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
@@ -85,7 +87,8 @@ func TestPipelineReturnsOneResultPerLine(t *testing.T) {
 	}
 }
 
-// A rejected line does not end the pipeline, and a line's own idempotency key is kept. The text must be exactly one line.
+// SendText sends raw text as a pipeline line. A line that the server rejects does not end the pipeline, and a line's
+// own idempotency key is kept. Text that is blank or has several lines is rejected with bad_arguments.
 func TestPipelineSendText(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
@@ -240,6 +243,8 @@ func TestPipelineOverAConnectionThatBreaks(t *testing.T) {
 	k.mu.Unlock()
 }
 
+// A line that gets no_leader, shutting_down, an unknown outcome or an internal error is retried and applied once. Its
+// result is marked as replayed if the first attempt had been applied.
 func TestPipelineRetriesTransientErrorsAndUnknownOutcomes(t *testing.T) {
 	for _, fault := range []apitest.Faults{
 		{Propose: command.ErrNoLeader}, {Propose: command.ErrShuttingDown}, {Swallow: command.ErrUnknown}, {Swallow: errors.New("a bug")},
@@ -369,7 +374,7 @@ func TestKeylessPipelineReportsAnUnknownOutcomeIfItsConnectionBreaks(t *testing.
 	}
 	checkResults(t, p, 1)
 	if s.State().Outcomes.Len() > 1 { // One belongs to the creation of /q.
-		t.Error("the server stored an outcome for a keyless line")
+		t.Errorf("after a keyless line, the server stores %d outcomes, want at most 1", s.State().Outcomes.Len())
 	}
 	s.Node.Fail(apitest.Faults{Hold: true})
 	defer s.Node.Fail(apitest.Faults{})

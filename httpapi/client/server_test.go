@@ -13,7 +13,7 @@ import (
 )
 
 // Against a real server, a session creates an ephemeral znode, sets and removes watches, receives their events and is
-// killed.
+// killed. Its event stream then reports the kill, and later calls fail with session_expired.
 func TestSessionWithAServer(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -38,7 +38,7 @@ func TestSessionWithAServer(t *testing.T) {
 		t.Errorf("SetWatch(data) of a missing znode = %v, want no_node", err)
 	}
 	if ws, err := one.Watches(ctx); err != nil || len(ws) != 3 {
-		t.Errorf("Watches() = %v, %v, want 3", ws, err)
+		t.Errorf("Watches() = %v, %v, want 3 watches", ws, err)
 	}
 	if err := one.RemoveWatch(ctx, "/", client.WatchChildren); err != nil {
 		t.Errorf("RemoveWatch() = %v, want nil", err)
@@ -85,6 +85,8 @@ func TestSessionWithAServer(t *testing.T) {
 	}
 }
 
+// Sessions yields the open sessions in the order of their creation. Session returns session_expired for an unknown
+// name.
 func TestSessionsListsAllOpenSessions(t *testing.T) {
 	_, c := serve(t)
 	var want, got []string
@@ -103,14 +105,15 @@ func TestSessionsListsAllOpenSessions(t *testing.T) {
 		got = append(got, s.Owner)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("Sessions: %q, want %q", got, want)
+		t.Errorf("Sessions() = %q, want %q", got, want)
 	}
 	if _, err := c.Session(t.Context(), "s999"); !errors.Is(err, client.SessionExpired) {
 		t.Errorf("Session() of an unknown name = %v, want session_expired", err)
 	}
 }
 
-// Against a real server, a watch delivers the initial state and live changes, and replays earlier ones with Since.
+// Against a real server, a watch delivers the initial state and live changes, and replays earlier ones with Since. A
+// watch with a relative path or no path fails with bad_arguments.
 func TestWatchWithAServer(t *testing.T) {
 	s, c := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/a"), "one", znode.Persistent))
@@ -149,7 +152,9 @@ func TestWatchWithAServer(t *testing.T) {
 	}
 }
 
-// Await and AwaitChildren return when the znode differs from the given ETag, or when the wait or the context ends.
+// Await and AwaitChildren return the new state once it differs from the given ETag, and NotModified if the wait ends
+// first. Await returns no_node for a znode that was deleted or never appears, and the context's error if the context
+// ends.
 func TestAwaitReturnsOnAChangeOrATimeout(t *testing.T) {
 	s, c := serve(t)
 	ctx, long, short := t.Context(), 10*time.Second, 30*time.Millisecond

@@ -101,7 +101,7 @@ func (s *leaseServer) requestsDuring(d time.Duration) string {
 func (s *leaseServer) requireRequests(d time.Duration, want string) {
 	s.t.Helper()
 	if got := s.requestsDuring(d); got != want {
-		s.t.Errorf("the requests within %v had %s sessions, want %s", d, got, want)
+		s.t.Errorf("the keepalive requests within %v renewed %s sessions, want %s", d, got, want)
 	}
 }
 
@@ -119,6 +119,7 @@ func neverRespond(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
+// A client that opens 100 sessions within a second renews all of them with one keepalive request per interval.
 func TestSessionsOfAClientShareOneRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
@@ -274,6 +275,8 @@ func TestLeavingDuringABatch(t *testing.T) {
 	})
 }
 
+// Three sessions share their keepalives. One is killed, and the member that they use stops responding. A minute later,
+// only the killed session is lost.
 func TestBatchedKeepalivesSurviveAFrozenMemberAndReportAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t)
@@ -327,7 +330,7 @@ func TestARestoreIsDistinguishedFromAKill(t *testing.T) {
 				_, readErr := c.As(s.ID).Get(ctx, "/", client.Linearizable)
 				for _, err := range []error{renewals[0].Err, readErr} {
 					if e, ok := errors.AsType[*client.Error](err); !ok || e.Problem.Reason != "killed" || client.IsOutage(err) != (s == restored) {
-						t.Errorf("%s: got %v, want the reason killed and IsOutage() = %v", situation, err, s == restored)
+						t.Errorf("%s: a call in the ended session returned %v, want the reason killed and IsOutage() = %v", situation, err, s == restored)
 					}
 				}
 			}

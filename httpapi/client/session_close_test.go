@@ -89,6 +89,8 @@ func TestCloseOutlastsARotationButNotARevocation(t *testing.T) {
 	}
 }
 
+// An outage makes a leader lose its session while its work continues. The standby leads within 3 s after both the
+// outage and that work have ended, and not earlier. The old leader's Lead returns session_expired.
 func TestStandbyLeadsAfterAnOutageOnceTheOldLeaderHasStopped(t *testing.T) {
 	const outage = 2 * time.Minute
 	for _, work := range []time.Duration{time.Minute, 3 * time.Minute} {

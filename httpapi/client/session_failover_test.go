@@ -74,7 +74,8 @@ func TestSessionsOfAFailedBatchContinueAtTheNextMember(t *testing.T) {
 	})
 }
 
-// A proxy without health checks can send several renewals in a row to a frozen member.
+// A session stays alive although a load balancer without health checks sends six of every seven requests to a member
+// that never responds.
 func TestSessionSurvivesABalancerThatKeepsChoosingAFrozenMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t)

@@ -88,7 +88,8 @@ func isLost(s *client.Session) bool {
 	}
 }
 
-// A session sends keepalives until it is closed.
+// A session with a timeout of 6 s stays alive for an hour by sending a keepalive about every 2 s. After Close, it sends
+// no more, and Err returns session_expired, but Lost does not fire.
 func TestSessionRenewsItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
@@ -202,7 +203,8 @@ func TestRenewedLeaseCountsFromTheRequest(t *testing.T) {
 	})
 }
 
-// The leader may have started the lease as soon as the request was sent, however late its response arrives.
+// If the response to OpenSession takes 1 s, 5 s of a 6 s lease are left. The leader may have started the lease as soon
+// as the request was sent.
 func TestANewSessionCountsItsLeaseFromTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
@@ -217,7 +219,8 @@ func TestANewSessionCountsItsLeaseFromTheRequest(t *testing.T) {
 	})
 }
 
-// As in a suspended process, the keepalive does not return in time. Its late response must not revive the session.
+// A session is lost even if its keepalive request blocks and ignores its context, as in a suspended process. The late
+// response does not revive the session.
 func TestSessionExpiresWhileItsKeepaliveIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
@@ -253,8 +256,9 @@ func TestSessionIsLostWithTheReasonFromTheServer(t *testing.T) {
 	})
 }
 
-// Both calls are retried after an unknown outcome. A retried Close succeeds if it finds the session closed, and stays
-// unknown if it finds no leader.
+// OpenSession and Session.Close are retried at another member after a broken connection. A retried Close succeeds if it
+// finds the session closed, and returns an unknown outcome if it finds no leader. Closing a session that has expired
+// returns session_expired.
 func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
@@ -323,8 +327,8 @@ func TestSessionCloseFailsOverFromFrozenMembers(t *testing.T) {
 	}
 }
 
-// Close sends copies of a slow request to other members. If one gets no response, a rejection of the original proves
-// nothing.
+// Session.Close sends copies of a slow request to other members. If the connection of a copy breaks, Close returns an
+// unknown outcome although the original gets no_leader, because the copy may have been applied.
 func TestCloseIsUnknownAfterAnUnansweredCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
@@ -394,7 +398,8 @@ func TestKeepaliveRenewsSeveralSessions(t *testing.T) {
 	})
 }
 
-// Events starts at the session's creation, resumes after a broken connection and ends with the session.
+// Session.Events starts at the session's creation, resumes after a broken connection and ends when the session is
+// killed. A later call yields one session_expired error that does not reveal the session ID.
 func TestSessionEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()

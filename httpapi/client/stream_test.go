@@ -46,7 +46,8 @@ func listen(ctx context.Context, c *client.Client, want client.WatchOptions, eno
 	return got, nil
 }
 
-// The first member breaks off in a message, the second is down, and the third repeats events. Each event is delivered once.
+// A watch's connection breaks in the middle of a message, the second member is down, and the third repeats earlier
+// events. The watch resumes from its last complete message and delivers each event once.
 func TestWatchResumesOnAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -65,7 +66,7 @@ func TestWatchResumesOnAnotherMember(t *testing.T) {
 			t.Errorf("received %q, %v; want %q", got, err, want)
 		}
 		if want := []string{"a", "b 5", "c 5"}; !slices.Equal(n.hosts(), want) {
-			t.Errorf("requested %q, want %q", n.hosts(), want)
+			t.Errorf("the hosts and resume positions of the requests are %q, want %q", n.hosts(), want)
 		}
 		if c.Zxid() != 10 {
 			t.Errorf("Zxid() = %d, want 10", c.Zxid())
@@ -148,7 +149,8 @@ func TestWatchResumesExactlyWhereverItsConnectionBreaks(t *testing.T) {
 	}
 }
 
-// Resets are delivered, except for one to a lower zxid, which an older release sends after the cluster has lost its data.
+// A watch delivers reset events and continues after them. It skips a reset to a lower zxid, which an older release
+// sends after the cluster has lost its data, and reconnects instead.
 func TestWatchReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -182,12 +184,13 @@ func TestAResetThatIsReadLateDoesNotLowerTheZxid(t *testing.T) {
 		c := watching(t, n)
 		c.Seen(50) // The client has written since the restore.
 		if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 2); err != nil || c.Zxid() != 50 {
-			t.Errorf("the client's zxid is %d, want 50; error %v", c.Zxid(), err)
+			t.Errorf("after the reset, Zxid() = %d and the watch's error is %v, want 50 and nil", c.Zxid(), err)
 		}
 	})
 }
 
-// The watch leaves a server that is silent for 20s. Comments count as activity.
+// A watch resumes at another member once its stream has been silent for 20 s. Comment lines in the stream count as
+// activity.
 func TestWatchNoticesSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -257,7 +260,7 @@ func TestWatchLeavesAMemberThatIsCutOff(t *testing.T) {
 				}
 			}
 			if want := []bool{true, false, true}; !slices.Equal(current, want) {
-				t.Errorf("%s: the watch was reported as current %v, want %v", name, current, want)
+				t.Errorf("%s: the OnStatus calls (true for a nil error) were %v, want %v", name, current, want)
 			}
 		})
 	}
@@ -294,7 +297,8 @@ func TestWatchWaitsForTheServersRetryInterval(t *testing.T) {
 	}
 }
 
-// Once a watch has opened, it keeps reconnecting beyond the client's timeout.
+// Once a watch has opened, it keeps reconnecting beyond the client's timeout. During an outage of an hour it sends 1 to
+// 6 requests a second, and then it resumes.
 func TestWatchOutlastsALongOutage(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -321,6 +325,8 @@ func TestWatchOutlastsALongOutage(t *testing.T) {
 	})
 }
 
+// When a member ends a watch's stream, the watch resumes at another member within 250 ms, although the stream announced
+// a retry interval of 5 s and the next endpoint is down.
 func TestWatchLeavesAStoppedMemberPromptly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const connected = 2 * time.Second
@@ -337,7 +343,7 @@ func TestWatchLeavesAStoppedMemberPromptly(t *testing.T) {
 		stopped := time.Now().Add(connected)
 		_, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 2)
 		if took := time.Since(stopped); err != nil || took > 250*time.Millisecond {
-			t.Errorf("the watch resumed after %v with %v, want at most 250ms", took, err)
+			t.Errorf("the watch resumed after %v with the error %v, want no error within 250ms", took, err)
 		}
 	})
 }

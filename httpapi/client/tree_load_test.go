@@ -14,7 +14,8 @@ import (
 	"holt/raftfsm/command"
 )
 
-// Once an attempt of a load may have been applied, later refusals do not turn the load into a failure.
+// If the response to the first attempt of LoadTree is lost and the retries are throttled, the outcome is unknown. If
+// every attempt is throttled, the error is throttled.
 func TestLoadOutcomeStaysUnknownAfterRejectedRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		attempts := 0
@@ -101,6 +102,8 @@ func TestLoadTreeWorksThroughAProxyThatDoesNotForwardHealthChecks(t *testing.T) 
 	}
 }
 
+// With a client timeout of 2 s and a cluster without a leader, LoadTree fails with no_leader instead of waiting for the
+// recovery.
 func TestALoadWithAShortTimeoutReportsTheMissingLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := apitest.NewNode()

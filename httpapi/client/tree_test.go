@@ -37,7 +37,8 @@ func lines(n int) func() (io.ReadCloser, error) {
 	}
 }
 
-// CountTree and Tree return the znodes that LoadTree has imported. All three calls reject missing and invalid paths.
+// CountTree and Tree return the znodes that LoadTree has imported. All three calls reject missing and invalid paths. At
+// depth 0 and without WithData, Tree returns only the root of the subtree, without its data.
 func TestATreeIsReadAndLoaded(t *testing.T) {
 	s, c := serve(t)
 	done, err := c.LoadTree(t.Context(), "/copy", lines(1000), client.LoadOptions{})
@@ -105,7 +106,8 @@ func TestInvalidTreeLinesAreRejected(t *testing.T) {
 	}
 }
 
-// The import meets a stopped member, an aborted connection and an unknown outcome.
+// LoadTree succeeds and reports each znode as created once, although the first endpoint is down, the first upload is
+// aborted, and the result of a batch is lost during the second.
 func TestLoadTreeRetriesAndCreatesEachZnodeOnce(t *testing.T) {
 	s := clienttest.New()
 	t.Cleanup(s.Close)
@@ -132,7 +134,8 @@ func TestLoadTreeRetriesAndCreatesEachZnodeOnce(t *testing.T) {
 	}
 }
 
-// If the source cannot be reopened for a retry, the outcome is unknown. An error in reading it is returned to the caller.
+// If a response is lost and the input cannot be reopened for the retry, LoadTree returns an unknown outcome. If reading
+// the input fails, it returns that error.
 func TestLoadTreeWithAFailingSource(t *testing.T) {
 	s, c := serve(t)
 	s.Lose(1)
@@ -160,6 +163,8 @@ func TestLoadTreeWithAFailingSource(t *testing.T) {
 	}
 }
 
+// Repeating an import with the same idempotency key returns the original result as a replay. A different import with
+// that key fails with idempotency_mismatch.
 func TestLoadTreeWithASuppliedKeyIsReplayed(t *testing.T) {
 	s, c := serve(t)
 	for i := range 2 {
