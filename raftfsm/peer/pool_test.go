@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -224,27 +226,72 @@ func TestOnPushIdentifiesTheMemberThatSentTheMessage(t *testing.T) {
 	})
 }
 
-// Refused is true for a closed port, but not for a listening port, a silent link or a canceled context.
+// Refused is false while a port has a listener, and closes its probe connection without sending data. It is true once the
+// listener is closed. For that closed port, it is still false if the context is canceled, if the dial fails with an error
+// other than ECONNREFUSED, or if the link is silent, in which case it returns after DialTimeout.
 func TestRefusedIsTrueOnlyForAClosedPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const addr = "ash:7"
 		n := peertest.New()
-		member(t, n, "ash", nil)
-		birch := member(t, n, "birch", nil)
-		if birch.Refused(t.Context(), "ash:7") {
-			t.Error("Refused() = true for a listening port")
+		cfg := configOf(t, n, "birch")
+		var dialErr error // if not nil, every dial fails with this error
+		inner := cfg.Dial
+		cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if dialErr != nil {
+				return nil, &net.OpError{Op: "dial", Net: network, Err: dialErr}
+			}
+			return inner(ctx, network, addr)
 		}
-		if !birch.Refused(t.Context(), "ash:8") {
-			t.Error("Refused() = false for a closed port")
+		birch := listen(t, cfg)
+		ln, err := n.Listen(addr)
+		if err != nil {
+			t.Fatal(err)
 		}
-		n.Cut("ash", "birch")
-		start := time.Now()
-		if birch.Refused(t.Context(), "ash:8") || time.Since(start) != DialTimeout {
-			t.Errorf("Refused() on a silent link returned after %v, want false after DialTimeout", time.Since(start))
+		if birch.Refused(t.Context(), addr) {
+			t.Error("Refused() = true for a listening port, want false")
 		}
+		defer time.AfterFunc(time.Second, func() { ln.Close() }).Stop() // This ends Accept if Refused did not connect.
+		probe, err := ln.Accept()
+		if err != nil {
+			t.Fatalf("Accept() after Refused() = %v, want the probe connection", err)
+		}
+		probe.SetReadDeadline(time.Now().Add(time.Second))
+		if got, err := io.ReadAll(probe); len(got) != 0 || err != nil {
+			t.Errorf("reading the probe connection returned %q, %v, want a close without data", got, err)
+		}
+		probe.Close()
+		ln.Close()
+
+		// Each later case starts from a port that is refused, so that only its own condition can make Refused false.
+		requireRefused := func(when string) {
+			t.Helper()
+			if !birch.Refused(t.Context(), addr) {
+				t.Fatalf("Refused() = false for a closed port %s, want true", when)
+			}
+		}
+		requireRefused("after its listener was closed")
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if birch.Refused(ctx, "ash:8") {
-			t.Error("Refused() = true with a canceled context")
+		if birch.Refused(ctx, addr) {
+			t.Error("Refused() = true with a canceled context, want false")
+		}
+
+		requireRefused("after a canceled call")
+		for _, dialErr = range []error{
+			syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ECONNRESET, syscall.ETIMEDOUT,
+			&net.DNSError{Err: "no such host", Name: "ash", IsNotFound: true},
+		} {
+			if birch.Refused(t.Context(), addr) {
+				t.Errorf("Refused() = true for a dial that failed with %q, want false", dialErr)
+			}
+		}
+		dialErr = nil
+
+		requireRefused("after the failed dials")
+		n.Cut("ash", "birch")
+		start := time.Now()
+		if got := birch.Refused(t.Context(), addr); got || time.Since(start) != DialTimeout {
+			t.Errorf("Refused() on a silent link = %t after %v, want false after %v", got, time.Since(start), DialTimeout)
 		}
 	})
 }
