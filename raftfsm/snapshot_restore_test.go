@@ -83,7 +83,7 @@ func restored(t *testing.T, s *znode.State, b *znode.State) bool {
 			continue
 		}
 		if got == nil || got.Data() != n.Data() || got.Version() != n.Version() {
-			t.Fatalf("%s is not as it was in the backup", n.Path())
+			t.Fatalf("%s is missing or changed after the restore, want the data and version that it has in the backup", n.Path())
 		}
 	}
 	if s.Tree.Get(path("/of-before")) != nil {
@@ -202,7 +202,8 @@ func TestWritesContinueDuringARestore(t *testing.T) {
 }
 
 // After any interruption of a restore, all members have the old tree or all have the new one, consistent with the
-// result that the caller received.
+// result that the caller received. The interruption is a crash, a leadership transfer or a timeout of the caller. A
+// later restore succeeds.
 func TestAnInterruptedRestoreIsAtomic(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -237,7 +238,7 @@ func TestAnInterruptedRestoreIsAtomic(t *testing.T) {
 			}
 			t.Log(outcomes)
 			if outcomes["done before the fault"] > len(moments)/2 {
-				t.Error("most restores finished before the fault, want at least half interrupted")
+				t.Errorf("the outcomes are %v, want at least half of the restores still in progress at the fault", outcomes)
 			}
 		})
 	}
@@ -370,6 +371,7 @@ func TestARestoreWithoutReplaceSucceedsOnlyOnAnEmptyTree(t *testing.T) {
 	})
 }
 
+// While a restore is in progress, a second one fails with ErrRestoring through every member, and the first completes.
 func TestAConcurrentRestoreIsRejected(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 30)
@@ -425,7 +427,7 @@ func TestAFullDiskEndsARestore(t *testing.T) {
 	})
 }
 
-// A state that cannot accept further writes is rejected before anything is proposed.
+// A backup whose zxid exceeds MaxRestoredZxid is rejected with ErrUnreadable, and nothing is added to the log.
 func TestABackupWithTooHighAZxidIsNotRestored(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		last := c.Node(0).Stats().LastIndex

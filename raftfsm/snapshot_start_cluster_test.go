@@ -55,7 +55,8 @@ func TestAMemberWithOnlyDamagedSnapshotsDoesNotStart(t *testing.T) {
 	})
 }
 
-// A member that starts alone cannot know which writes were committed while it was down.
+// A member that starts alone cannot know which writes were committed while it was down, so State fails with ErrAlone
+// until a second member starts.
 func TestAMemberThatStartsWithoutAQuorumRefusesLocalReads(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for i := range c.Len() {

@@ -50,7 +50,8 @@ func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	}
 }
 
-// Only the store's checksum covers the header, so a snapshot with a damaged header decodes without an error.
+// A snapshot file with a damaged header is rejected and leaves the state unchanged, and the intact file is installed.
+// Such a file decodes without an error, because only the store's checksum covers the header.
 func TestASnapshotIsNotInstalledBeforeItsChecksumIsVerified(t *testing.T) {
 	f, n := newTestFSM()
 	dir, empty := t.TempDir(), n.progress.latest.Load()

@@ -36,7 +36,8 @@ func compress(w io.Writer, data []byte) error {
 	return c.Close()
 }
 
-// The output decodes to the input as ordinary zstd, and an error of the destination is returned.
+// The compressor shrinks zeros, but switches to raw frames after a sample of random data. The output decodes to the
+// input as ordinary zstd. If the destination fails, its error is returned.
 func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 	const sample = compressionSample
 	random, zeros := make([]byte, 3*sample), make([]byte, 3*sample)
@@ -177,7 +178,7 @@ func TestALargeHistoryLengthensTheLogLessIfItsLimitWasLowered(t *testing.T) {
 		{16 * mib, 256 * mib, 32 * mib},
 	} {
 		if got := (&logSize{limit: tt.limit}).maxBulk(tt.history); got != tt.want {
-			t.Errorf("a limit of %d and a history of %d allow %d bytes, want %d", tt.limit, tt.history, got, tt.want)
+			t.Errorf("with a limit of %d, maxBulk(%d) = %d, want %d", tt.limit, tt.history, got, tt.want)
 		}
 	}
 }

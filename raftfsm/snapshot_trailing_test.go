@@ -8,7 +8,7 @@ func TestFewerLargeEntriesAreKeptAfterASnapshot(t *testing.T) {
 	for entryBytes, want := range map[int64]uint64{1 << 20: MinTrailingLogs, 4 << 20: 32, 16 << 20: 8} {
 		s := &logSize{limit: SnapshotBytes, entries: SnapshotBytes / entryBytes, bytes: SnapshotBytes}
 		if got := s.trailing(); got != want {
-			t.Errorf("entries of %d bytes: %d are kept, want %d", entryBytes, got, want)
+			t.Errorf("for entries of %d bytes, trailing() = %d, want %d", entryBytes, got, want)
 		}
 	}
 }

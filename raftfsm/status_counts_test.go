@@ -26,7 +26,8 @@ func ended(c raftfsm.Counts) map[string]uint64 {
 	return out
 }
 
-// Writes are counted on the proposing member, and their effects on every member.
+// The proposing member counts its applied, rejected and forwarded writes. Every member counts opened sessions, ended
+// sessions by reason, and fired watches. A member that proposed nothing still counts the applied transactions.
 func TestWritesSessionsAndWatchesAreCounted(t *testing.T) {
 	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		leader := c.WaitLeader()
@@ -50,7 +51,7 @@ func TestWritesSessionsAndWatchesAreCounted(t *testing.T) {
 			t.Errorf("%d writes were counted as applied and %d as rejected, want 7 and 1", done, refused)
 		}
 		if n := got.Forwarded - before.Forwarded; n != 8 {
-			t.Errorf("%d commands forwarded, want 8", n)
+			t.Errorf("the follower counted %d forwarded commands, want 8", n)
 		}
 		for i := range 3 {
 			got := counts(c.Cluster, i)
@@ -134,6 +135,7 @@ func TestStatsTrackAPartitionAndAnElection(t *testing.T) {
 	})
 }
 
+// After the first snapshot, Stats counts it and reports its time, and Disk reports its size, which was zero before.
 func TestSnapshotsAreCounted(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 64 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if d, err := c.Node(0).Disk(); err != nil || d.SnapshotBytes != 0 || d.LogEntries == 0 {

@@ -21,7 +21,9 @@ func collectReports(c *raftfsmtest.Cluster, i int) (map[string]raftfsm.Report, [
 	return reports, slices.Sorted(maps.Keys(reports)), time.Since(begun)
 }
 
-// Any member can collect status reports while another is partitioned, reconnected or down.
+// Reports returns each member's zxid, tree size, version and stream count. It omits a member that is isolated or down
+// after waiting for at most two seconds, and includes it again once the partition heals. The isolated member gets only
+// its own report.
 func TestReportsCoverAllReachableMembers(t *testing.T) {
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Streams: func() int { return 10 * (i + 1) }}

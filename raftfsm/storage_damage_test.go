@@ -184,7 +184,7 @@ func expectRefusedOrIntact(t *testing.T, dir, damage, name, want string) (refuse
 	got, err := describeDirectory(t, dir)
 	if err == nil {
 		if got != want {
-			t.Errorf("%s: the directory opens with other contents", damage)
+			t.Errorf("%s: the directory opens with other contents, want a refusal or the original contents", damage)
 		}
 		return false
 	}
@@ -304,7 +304,7 @@ func TestOfflineCommandsKeepChecksumsRight(t *testing.T) {
 	mustRecover(t, dir)
 	noError(t, CheckFolder(dir))
 	if !refusesOlderPrograms(t, dir) {
-		t.Error("older programs may open the directory again")
+		t.Error("after Readdress and a recovery, the directory admits older programs, want it to refuse them still")
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 // full is the error of a full disk. The write has no effect, and the member keeps running.
 var full = &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
 
-// A partitioned leader has entries that no other member has. When it returns, a full disk keeps it from truncating them
-// for a long time. Meanwhile, the new leader must not backtrack through its log and make it commit those entries.
+// A partitioned leader has a write that no other member has. When it returns, a full disk keeps it from truncating its
+// log for 20 minutes. It must not apply that write, either then or after its disk has space again.
 func TestADeposedLeaderWithAFullDiskDoesNotCommitReplacedEntries(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {

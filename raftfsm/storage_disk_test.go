@@ -55,6 +55,7 @@ func TestAMemberAwayTooLongCatchesUpBySnapshot(t *testing.T) {
 }
 
 // Snapshots are triggered by size while writes continue, and a member restarts from a snapshot and the rest of the log.
+// No acknowledged write is lost in the restarts.
 func TestMembersStartFromSnapshots(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := startWriters(c, []int{0, 1, 2}, 10, time.Minute)
@@ -69,7 +70,7 @@ func TestMembersStartFromSnapshots(t *testing.T) {
 		w.check(t, c.Converge())
 		for i := range c.Len() {
 			if c.SnapshotIndex(i) == 0 {
-				t.Errorf("%s has no snapshot", c.Name(i))
+				t.Errorf("%s has no snapshot after the writes, want at least one", c.Name(i))
 			}
 		}
 	})
@@ -82,10 +83,10 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		c.Disk(old).Slow(20 * time.Second)
 		start := time.Now()
 		if _, err := propose(t, c, f, time.Minute, sequential("x")); err != nil {
-			t.Errorf("a write through a follower: %v, want nil", err)
+			t.Errorf("while the leader's disk hangs, a write through a follower returned %v, want nil", err)
 		}
 		if took := time.Since(start); took > 10*time.Second {
-			t.Errorf("the write took %v, want at most 10s", took)
+			t.Errorf("while the leader's disk hangs, a write took %v, want at most 10s", took)
 		}
 		if l := c.WaitLeader(); l == old {
 			t.Error("the leader whose disk hangs still leads")
@@ -122,7 +123,7 @@ func TestOneSlowFollowerDoesNotDelayWritesThroughOtherMembers(t *testing.T) {
 }
 
 // A leader with low disk space accepts only writes that do not grow the state, and accepts all writes again once space
-// is free.
+// is free. Low disk space on a follower does not block writes.
 func TestALeaderLowOnSpaceRefusesWritesThatGrowTheState(t *testing.T) {
 	const reserve = 1000
 	withCluster(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -197,8 +198,8 @@ func TestAFullDiskAcceptsDeletesAmongConcurrentRejectedCreates(t *testing.T) {
 	})
 }
 
-// After an I/O error on the leader or a follower, the other members keep accepting writes. The stopped member catches
-// up when it restarts with a working disk.
+// An I/O error stops the leader or follower on which it occurs, and the other members keep accepting writes. The
+// stopped member catches up when it restarts with a working disk.
 func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 	for _, which := range []string{"leader", "follower"} {
 		t.Run(which, func(t *testing.T) {
@@ -228,7 +229,7 @@ func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 	}
 }
 
-// StateAt waits for the requested zxid, but not beyond the caller's deadline.
+// StateAt blocks until the requested zxid is applied, and returns ErrBehind if the caller's deadline passes first.
 func TestStateAtWaitsForItsZxid(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]

@@ -81,8 +81,8 @@ func TestASoleVotersAcknowledgedWritesSurviveAPowerLoss(t *testing.T) {
 // earlySeeds is small, because each seed takes half a second.
 const earlySeeds = 4
 
-// Disks have random latencies. Repeatedly, the leader loses power and another member dies, so every acknowledged write
-// must be on the third member or on the leader's disk.
+// Under a write load on disks with random latencies, the leader repeatedly loses power while a follower crashes. After
+// both have restarted, every acknowledged write must have been applied exactly once.
 func TestAcknowledgedWritesSurvivePowerLossesOfLeaders(t *testing.T) {
 	tier.Slow(t)
 	all := tier.Seeds(t, earlySeeds)

@@ -91,8 +91,8 @@ func TestAnEmptyDirectoryCannotJoinAsAnExistingVoter(t *testing.T) {
 	}
 }
 
-// A start that crashed before writing the directory's identity has left a join file. The next start, as a founder,
-// ignores it.
+// A first start that crashed before writing the directory's identity has left a join file. The next start, as an
+// initial member of a new cluster, ignores that file.
 func TestFilesOfAnInterruptedFirstStartAreIgnored(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -14,8 +14,9 @@ import (
 	"holt/tests/tier"
 )
 
-// With free space for only half of the state, a write gets ErrDiskFull unless the state compresses well. A member that
-// cannot write a snapshot cannot delete its log, so the log must not take the space of the next snapshot.
+// With free space for only half of the state, a write gets ErrDiskFull unless the state compresses well. It succeeds
+// once there is space for three times the state. A member that cannot write a snapshot cannot delete its log, so the
+// log must not take the space of the next snapshot.
 func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 	const reserve, valueBytes, values = 10_000, 10_000, 20
 	noise := rand.NewChaCha8([32]byte{})
@@ -50,8 +51,8 @@ func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 	}
 }
 
-// A fast disk can fill the reserve between two periodic checks. One of three large writes must therefore get
-// ErrDiskFull before the next periodic check.
+// The leader's free space drops below the reserve. One of the next three writes of 100 KiB must get ErrDiskFull without
+// waiting for the periodic check, because a fast disk can fill the reserve between two such checks.
 func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 	const reserve, value = 1 << 20, 100 << 10
 	withCluster(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -64,12 +65,14 @@ func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 			}
 			time.Sleep(time.Microsecond)
 		}
-		t.Error("three large writes were accepted on a full disk")
+		t.Error("none of three large writes on a full disk returned ErrDiskFull, want one to")
 	})
 }
 
-// The leader lowers the size limit of the version history if a majority of the disks is nearly full and a smaller
-// history would free enough space. The default limit returns once the disks have space again.
+// The leader lowers the budget (the size limit) of the version history if a majority of the disks is nearly full and a
+// smaller history would free enough space. It leaves the budget alone if only its own disk is full, if the history is
+// too small to help, or if another program keeps filling the disks. The default budget returns once the disks have
+// space again.
 func TestTheHistoryBudgetIsCutOnlyIfThatKeepsWritesPossible(t *testing.T) {
 	tier.Slow(t)
 	const reserve, budget, valueBytes = 2 << 20, 8 << 20, 50_000
@@ -110,7 +113,7 @@ func TestTheHistoryBudgetIsCutOnlyIfThatKeepsWritesPossible(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 				if got := c.States()[0].Settings.HistoryBytes; got == 0 || (got < budget) != tt.wantCut {
-					t.Errorf("the budget is %d of %d bytes; want a cut: %t", got, budget, tt.wantCut)
+					t.Errorf("the history budget is %d bytes and the default is %d; want a positive budget, and below the default: %t", got, budget, tt.wantCut)
 				}
 
 				for _, i := range full {

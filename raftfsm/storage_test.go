@@ -16,6 +16,8 @@ func threeMembers() []Member {
 	return []Member{{"a", "a:7", "http://a"}, {"b", "b:7", "http://b"}, {"c", "c:7", "http://c"}}
 }
 
+// A valid list has between one and MaxMembers members, each with a unique name and a unique Raft address. The URL is
+// optional.
 func TestValidateMembersRejectsInvalidMemberLists(t *testing.T) {
 	many := make([]Member, MaxMembers+1)
 	for i := range many {
@@ -44,11 +46,12 @@ func TestValidateMembersRejectsInvalidMemberLists(t *testing.T) {
 	}
 }
 
+// The test also pins the ID of one member list, because all versions must compute the same ID.
 func TestClusterIDDependsOnRaftAddressesButNotOnOrderOrURLs(t *testing.T) {
 	ms := threeMembers()
 	id := ClusterID(ms)
 	if id != "aa3e48c36032570e7f554a6cdccfbea3" {
-		t.Errorf("ClusterID() = %s, want the ID that earlier versions compute for these members", id)
+		t.Errorf("ClusterID() = %s, want aa3e48c36032570e7f554a6cdccfbea3, which earlier versions compute for these members", id)
 	}
 	reversed := slices.Clone(ms)
 	slices.Reverse(reversed)

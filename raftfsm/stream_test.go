@@ -188,7 +188,7 @@ func (r *streamWorkload) finish(t *testing.T) {
 	t.Logf("%d transactions; %d recordings with %d messages, %d bookmarks, %d reconnects, %d resets; %d of %d sessions know all their watches",
 		truth.Last, len(r.recordings), messages, bookmarks, reconnects, resets, fired, len(r.holders))
 	if messages < 1000 || len(r.holders) > 0 && fired == 0 {
-		t.Error("the workload was too light, want at least 1000 messages and, if there are sessions, one whose watches could be checked")
+		t.Errorf("the workload had %d messages and %d sessions whose watches could be checked, want at least 1000 and, if there are sessions, 1", messages, fired)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // At cluster version 8, erasing a znode's history used a zxid only if it found previous values, and a replay may find
-// different ones. A later conditional write or state comparison in the log shows whether a zxid was used. The replay
-// must give the next znode its original czxid.
+// different ones. The replay must infer from a later conditional write or state comparison in the log whether a zxid
+// was used, so that the znode created after the erasure gets its original czxid.
 func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 	balance := znode.MustPath("/balance")
 	write := func(op znode.Op) []byte {

@@ -68,7 +68,7 @@ func TestEveryFirstStartServesOnlyUnderTheNewestRules(t *testing.T) {
 func wantNewestRules(t *testing.T, s *znode.State) {
 	t.Helper()
 	if s.Rules != znode.NewestRules || s.Lineage == 0 || s.Settings.QuotaBytes == 0 {
-		t.Fatalf("a member serves version %d with lineage %q and settings %+v, want the newest version with both",
+		t.Fatalf("a member serves version %d with lineage %q and settings %+v, want the newest version, a lineage and a quota",
 			command.VersionOf(s.Rules), s.Lineage, s.Settings)
 	}
 }
@@ -150,6 +150,7 @@ func TestAMemberIsReadyAfterALinearizableRead(t *testing.T) {
 	})
 }
 
+// One of three initial members supports only cluster version 8, so the new cluster runs at that version.
 func TestANewClusterStartsAtThePreviousVersionIfOneMemberSupportsNoNewerOne(t *testing.T) {
 	plan := newUpgradePlan(3, command.LogVersion)
 	plan.versions[1] = previousVersion

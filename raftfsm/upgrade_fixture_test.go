@@ -159,7 +159,7 @@ func checkUpgradedFixture(t *testing.T, folder string, zxid znode.Zxid) {
 			<-tick.C
 		}
 		if n.Stats().DigestZxid < r.Zxid {
-			t.Error("the member recorded no digest after the write")
+			t.Errorf("the member recorded no digest of zxid %d or later within a minute of the write", r.Zxid)
 		}
 		tick.Stop()
 		cancel()
@@ -209,7 +209,7 @@ func TestVersionOneDataIsReencodedIdentically(t *testing.T) {
 			t.Fatalf("decoding entry %d: %v", i, err)
 		}
 		if !bytes.Equal(e.Append(nil), l.Data) {
-			t.Errorf("entry %d is written as\n%x\nand was\n%x", i, e.Append(nil), l.Data)
+			t.Errorf("entry %d is re-encoded as\n%x\nwant\n%x", i, e.Append(nil), l.Data)
 		}
 		for _, b := range e.Commands {
 			var c command.Command
@@ -217,7 +217,7 @@ func TestVersionOneDataIsReencodedIdentically(t *testing.T) {
 				t.Fatalf("decoding a command of entry %d: %v", i, err)
 			}
 			if !bytes.Equal(c.Append(nil), b) {
-				t.Errorf("in entry %d %+v is written as\n%x\nand was\n%x", i, c, c.Append(nil), b)
+				t.Errorf("in entry %d, %+v is re-encoded as\n%x\nwant\n%x", i, c, c.Append(nil), b)
 			}
 			commands++
 		}

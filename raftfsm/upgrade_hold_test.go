@@ -15,7 +15,7 @@ import (
 	"holt/tests/tier"
 )
 
-// previousVersion is the cluster version of the last release.
+// previousVersion is the older cluster version from which these tests upgrade. Release 4e91114 uses it.
 const previousVersion = 8
 
 // upgradePlan holds the program and the setting with which each member starts next. Every member keeps a history.
@@ -62,8 +62,8 @@ func wantUpgradeRefused(t *testing.T, n *raftfsm.Node, reason string) {
 	}
 }
 
-// One member with HoldUpgrade keeps the cluster at the previous version. Upgrade is refused while a member is too old
-// or down. Otherwise it raises the version, and repeating it is harmless.
+// One member with HoldUpgrade keeps the cluster at version 8 although all members support a newer one. Upgrade is
+// refused while a member is too old or down. Otherwise it raises the version, and repeating it is harmless.
 func TestOneMemberHoldsTheUpgradeUntilItIsRequested(t *testing.T) {
 	tier.Slow(t)
 	plan := newUpgradePlan(3, previousVersion)
@@ -95,8 +95,8 @@ func TestOneMemberHoldsTheUpgradeUntilItIsRequested(t *testing.T) {
 	})
 }
 
-// With HoldUpgrade, the cluster version stays the same across restarts. Upgrade then installs the newest rules and a
-// quota.
+// A single member with HoldUpgrade stays at its old cluster version across restarts with the newest program. Upgrade
+// then raises it to the newest version and sets a quota.
 func TestASingleMemberHoldsTheUpgrade(t *testing.T) {
 	for _, version := range []uint8{2, 7, previousVersion} {
 		plan := newUpgradePlan(1, version)
@@ -126,7 +126,8 @@ func TestANewClusterStartsAtTheNewestVersionDespiteAHold(t *testing.T) {
 	}
 }
 
-// If one member has a different past value of a znode, the upgrade discards the past values but keeps the current one.
+// A rolling upgrade from cluster version 8 keeps the past values of a znode if all members have the same ones. If one
+// member has a different past value, the upgrade discards the past values but keeps the current one.
 func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 	tier.Slow(t)
 	for _, diverged := range []bool{false, true} {
@@ -173,8 +174,8 @@ func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
 	})
 }
 
-// At the previous cluster version, members may hold different past values. A recursive erasure that a deleted
-// descendant's ACL forbids returns NoAuth without adding a log entry.
+// At cluster version 8, members may hold different past values. If the ACL of a deleted descendant forbids a recursive
+// erasure of the history, Propose returns NoAuth without adding a log entry.
 func TestADeniedErasureIsNotProposedWhileHistoriesMayDiffer(t *testing.T) {
 	plan := newUpgradePlan(3, previousVersion)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -37,7 +37,7 @@ func TestADirectoryThatHungAnEarlierReleaseWorks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s.Versions.Since().Zxid != 0 || s.Versions.Bytes() == 0 {
-			t.Errorf("the history starts at zxid %d and has %d bytes, want it kept", s.Versions.Since().Zxid, s.Versions.Bytes())
+			t.Errorf("the history starts at zxid %d and has %d bytes, want a non-empty history from zxid 0", s.Versions.Since().Zxid, s.Versions.Bytes())
 		}
 		for p, value := range want {
 			if got := data(s, p); got != value {

@@ -11,6 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// For each cluster version from 2 on, a transaction that uses a later feature, such as a lock, an ACL or a type, fails
+// with a VersionError that is classified as not applied. Transactions with supported features return no error.
 func TestProposeRejectsFeaturesOfLaterClusterVersions(t *testing.T) {
 	user, err := acl.NewWho(acl.ID{Scheme: acl.User, Name: "ann"})
 	if err != nil {

@@ -105,8 +105,9 @@ func TestARollingUpgradeKeepsTheOldLogVersionUntilTheLastMemberIsUpgraded(t *tes
 	})
 }
 
-// While the last member that may be old is down, nothing newer is written and Restore returns ErrOldMember. Once the
-// log uses the new version, a member that is down blocks neither digest comparisons nor a restore.
+// The only member that still runs log version 1 is down. The others write nothing newer, and Restore returns
+// ErrOldMember. After that member has been upgraded and has rejoined, its next outage blocks neither digest comparisons
+// nor a restore.
 func TestAMemberThatIsDownBlocksTheUpgrade(t *testing.T) {
 	tier.Slow(t)
 	versions := memberVersions{2, 2, 1}
@@ -143,7 +144,8 @@ func TestAMemberThatIsDownBlocksTheUpgrade(t *testing.T) {
 	})
 }
 
-// An older program cannot read a newer log. It reports this and stops, while the other members continue.
+// A follower that is downgraded to a program that cannot read the log stops with ErrTooOld, while the other members
+// continue. It rejoins once it is upgraded again.
 func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
 	versions := memberVersions{2, 2, 2}
 	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {

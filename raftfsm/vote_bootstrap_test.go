@@ -27,8 +27,9 @@ func wantNoLeader(t *testing.T, c *raftfsmtest.Cluster, during time.Duration) {
 	}
 }
 
-// One of three members acknowledges a write, loses its data directory and restarts with its original configuration. The
-// only other running member never received the write. The two are a quorum, but must not form a cluster.
+// One of three initial members acknowledges a write, loses its data directory and restarts with its original
+// configuration. The only other running member never received the write. The two are a quorum, but must elect no
+// leader. After the old leader has returned, the write is intact and the emptied member votes again.
 func TestAFounderThatLostItsDirectoryDoesNotVoteForALaggingMember(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -61,7 +62,8 @@ func TestAFounderThatLostItsDirectoryDoesNotVoteForALaggingMember(t *testing.T) 
 	})
 }
 
-// An initial member that is down delays the bootstrap but does not prevent it.
+// Two of three initial members bootstrap the cluster after waiting at least nine seconds for the third, but one member
+// alone never does. The late member then catches up and votes in the next election.
 func TestAClusterBootstrapsWithoutALateMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{})
@@ -92,7 +94,8 @@ func TestAClusterBootstrapsAtOnceIfAllMembersAreUp(t *testing.T) {
 	})
 }
 
-// An initial member that crashes while catching up has log entries, but still may not vote.
+// An initial member loses its data directory, receives a part of the log and restarts. It still may not vote, so it and
+// the other follower elect no leader while the old leader is down.
 func TestAnInitialMemberThatDiesWhileItCatchesUpHasNoVoteYet(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -165,12 +168,14 @@ func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 			c.Empty(0) // The operator wipes the last member too.
 			c.Start(0)
 			if s := c.Converge(); s.HasData() {
-				t.Errorf("the wiped cluster has data at zxid %d", s.Zxid)
+				t.Errorf("after all members were wiped, the cluster has data at zxid %d, want an empty state", s.Zxid)
 			}
 		})
 	}
 }
 
+// All three initial members crash, and only a voter that was added later survives. Two of the initial members restart
+// with empty disks. They are a quorum of the initial member list, but must not elect a leader.
 func TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		survivor := c.AddHost()

@@ -13,6 +13,7 @@ import (
 	"holt/tests/tier"
 )
 
+// Clients write through the followers while the leader crashes. No write fails, and each is applied exactly once.
 func TestALeaderThatCrashesCostsItsFollowersNoWrite(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 3 {
@@ -59,6 +60,7 @@ func TestHandOverUnderLoadFailsNoWrite(t *testing.T) {
 	})
 }
 
+// After the leader crashes, a new leader commits a write within half of the heartbeat timeout.
 func TestADeadLeaderIsReplacedBeforeItsHeartbeatIsMissed(t *testing.T) {
 	const heartbeat = 2 * time.Second
 	withCluster(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -96,7 +98,8 @@ func TestACrashedLeaderIsReplacedQuicklyDespiteSlowDisks(t *testing.T) {
 	}
 }
 
-// Followers detect the leader's death even if they have just started and have forwarded nothing.
+// The followers elect a new leader within half a heartbeat timeout of the leader's crash, even if they have just
+// restarted and have forwarded no request to it.
 func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 	const heartbeat = 2 * time.Second
 	checked := 0
@@ -161,7 +164,7 @@ func TestOnlyTheMajorityOfAPartitionWrites(t *testing.T) {
 			t.Fatal("the majority elected no new leader")
 		}
 		if len(left.done) > 0 {
-			t.Errorf("%d writes were acknowledged without a quorum", len(left.done))
+			t.Errorf("%d writes were acknowledged without a quorum, want 0", len(left.done))
 		}
 		if left.errs[command.ErrNoLeader] == 0 || left.errs[command.ErrUnknown] == 0 || len(left.errs) != 2 {
 			t.Errorf("the minority's writers got %v, want both ErrNoLeader and ErrUnknown, and no other error", left.errs)
@@ -179,6 +182,8 @@ func TestOnlyTheMajorityOfAPartitionWrites(t *testing.T) {
 	})
 }
 
+// All members repeatedly crash together under a write load, and every acknowledged write is applied exactly once. Right
+// after a restart, a local read fails with ErrBehind.
 func TestAcknowledgedWritesSurviveACrashOfAllMembers(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 4096}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := startWriters(c, []int{0, 1, 2}, 5, time.Minute)
@@ -243,7 +248,8 @@ func TestNothingIsWrittenWithoutAQuorum(t *testing.T) {
 	})
 }
 
-// A proposal that times out returns ErrNoLeader if it was never sent, and ErrUnknown otherwise.
+// A proposal that times out returns at its deadline, with ErrNoLeader if it was never sent and with ErrUnknown
+// otherwise. It is then applied at most once, and never after ErrNoLeader. It does not remain pending.
 func TestATimedOutProposalReportsWhetherItMayBeApplied(t *testing.T) {
 	tests := []struct {
 		name string
@@ -310,7 +316,8 @@ func TestATimedOutProposalReportsWhetherItMayBeApplied(t *testing.T) {
 	}
 }
 
-// Closing a member fails all waiting callers. The synctest bubble detects any leaked goroutine.
+// Closing a member ends waiting calls of Propose and Linearizable with ErrShuttingDown, and of StateAt with ErrBehind.
+// Later calls of the first two also get ErrShuttingDown. The synctest bubble detects any leaked goroutine.
 func TestCloseFailsAllWaitingCalls(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.Leader()
@@ -356,6 +363,8 @@ func TestCloseFailsAllWaitingCalls(t *testing.T) {
 	})
 }
 
+// On an idle cluster, a write through a follower takes at most 5 ms on average. The follower must not have to wait for
+// a later append to learn the commit index.
 func TestAFollowerLearnsOfItsWritesCommitAtOnce(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]

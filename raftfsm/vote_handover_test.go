@@ -42,6 +42,8 @@ var handoverFaults = map[string]func(w *faultCluster, leader, target int){
 	"large packets are lost":  func(w *faultCluster, leader, target int) { w.loseLargePackets(leader, target) },
 }
 
+// Two leadership transfers fail because the target cannot catch up, and the leader is then isolated for a while. Once
+// the faults are removed, each member in turn can become the leader and commit writes.
 func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
@@ -64,6 +66,8 @@ func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 	}
 }
 
+// The leader repeatedly tries to transfer leadership to a member that cannot catch up. Meanwhile, each write through
+// the third member succeeds within 1.1 heartbeat timeouts.
 func TestWritesContinueBetweenFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
@@ -170,6 +174,8 @@ func TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter(t *testing.T) {
 	}
 }
 
+// HandOver transfers leadership to the voter with the longer round trip if the near voter is down, frozen, out of disk
+// space or far behind.
 func TestADistantVoterTakesOverIfTheNearOneCannot(t *testing.T) {
 	const distant, leader, near = 0, 1, 2
 	for name, fault := range map[string]func(*testing.T, *raftfsmtest.Cluster){
@@ -215,6 +221,8 @@ func TestAHandoverEndsOnceADistantVoterFollowsTheSuccessor(t *testing.T) {
 	})
 }
 
+// Transfer makes the named member the leader even if the old or the new leader is a round trip of 100 ms away from the
+// other voters.
 func TestNamedTransfersToAndFromADistantVoterSucceed(t *testing.T) {
 	distantVoterScenario(t, 100*time.Millisecond, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for _, next := range []int{0, 2, 0, 1} {

@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// One of three members is dead, and each sync on another takes longer than the leader lease. That member keeps
-// responding to heartbeats meanwhile.
+// One follower is down, and each sync on the other takes longer than the leader lease. The slow follower keeps
+// responding to heartbeats, so writes succeed and the leader and its term do not change.
 func TestALeaderKeepsItsLeaseWhileItsQuorumWaitsForTheDisk(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, others := c.Leader(), c.Followers()
@@ -21,7 +21,7 @@ func TestALeaderKeepsItsLeaseWhileItsQuorumWaitsForTheDisk(t *testing.T) {
 			mustPropose(t, c, leader, sequential("x"))
 		}
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("the leader of term %d lost leadership: term %d, leads: %v", term, s.Term, s.Leader)
+			t.Errorf("after the slow writes, the leader of term %d is in term %d (leads: %v), want it to lead in the same term", term, s.Term, s.Leader)
 		}
 	})
 }

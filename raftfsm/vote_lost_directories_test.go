@@ -23,9 +23,9 @@ func awaitVotingRights(c *raftfsmtest.Cluster) {
 	})
 }
 
-// One of three members takes part in the bootstrap but is partitioned before it receives the first entry, so it reports
-// an empty log. It must not bootstrap again with a member that lost its data directory, however long the third is
-// unreachable.
+// One of three initial members takes part in the bootstrap but is partitioned before it receives the first entry, so it
+// reports an empty log. The leader then crashes, and the third member loses its data directory. The two empty members
+// must not form a new cluster that lacks an acknowledged write, and that write is intact when the leader returns.
 func TestAFounderWithAnEmptyLogDoesNotBootstrapASecondTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.New(t, raftfsmtest.Config{})
@@ -132,7 +132,8 @@ func TestAFounderThatLostItsDirectoryCatchesUpAfterAnotherWasReplaced(t *testing
 	})
 }
 
-// The leader reaches all members, but two followers cannot reach each other. One of them has lost its data directory.
+// An initial member restarts with an empty data directory, and can reach the leader but not the other follower. It
+// still catches up and becomes ready.
 func TestAFounderThatLostItsDirectoryCatchesUpIfItReachesOnlyTheLeader(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()
@@ -146,8 +147,9 @@ func TestAFounderThatLostItsDirectoryCatchesUpIfItReachesOnlyTheLeader(t *testin
 	})
 }
 
-// The leader reports its last index and dies before those entries are committed. A member that lost its data directory
-// must not wait forever for them.
+// An initial member is catching up after losing its data directory. The leader reports a last index that includes
+// uncommitted entries, and then crashes. The member must become ready under the next leader, and not wait forever for
+// those entries.
 func TestAFounderThatLostItsDirectoryDoesNotWaitForDiscardedEntries(t *testing.T) {
 	// With a long heartbeat timeout, the leader keeps its lease without a quorum until the slow member has caught up.
 	withCluster(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -175,7 +177,7 @@ func TestAFounderThatLostItsDirectoryDoesNotWaitForDiscardedEntries(t *testing.T
 		time.Sleep(2 * time.Millisecond)
 		cancel()
 		if s := c.Node(leader).Stats(); !s.Leader || s.LastIndex != committed+3 || s.CommitIndex != committed {
-			t.Fatalf("want a leader with three uncommitted entries after index %d\n%s", committed, c.Describe())
+			t.Fatalf("the old leader (leads: %t) has last index %d and commit index %d, want a leader with three uncommitted entries after index %d\n%s", s.Leader, s.LastIndex, s.CommitIndex, committed, c.Describe())
 		}
 		c.Crash(leader)
 		c.Heal()
@@ -217,9 +219,9 @@ func wantNoSplitBrain(t *testing.T, c *raftfsmtest.Cluster, old int) {
 	}
 }
 
-// Three initial members have grown to five. One initial member loses its data directory and reaches the other two,
-// which are all that it knows of, but only the added members know the latest term. It must not give the deposed leader a
-// quorum.
+// A cluster has grown from three initial members to five. One initial member loses its data directory and reaches only
+// the other two, of which one is a deposed leader that does not know of the latest term. That leader must not commit a
+// write with the emptied member's help, and its successor's write must survive.
 func TestAFounderThatLostItsDirectoryConsultsAQuorumOfTheCurrentMembers(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()

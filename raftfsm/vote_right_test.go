@@ -8,8 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A member with a new data directory rejects all leaders until a quorum has confirmed one, and then rejects leaders of
-// older terms. It denies all vote requests.
+// A member with a new data directory rejects appends and snapshots until a quorum has confirmed a leader, and
+// afterwards rejects those of older terms. Either way, it denies its vote and refuses a leadership transfer. It drains
+// the data of a rejected snapshot.
 func TestAMemberThatMayNotVoteFollowsOnlyAConfirmedLeader(t *testing.T) {
 	const before, floor = 4, 5
 	appendOf := func(term uint64) any { return &raft.AppendEntriesRequest{Term: term} }

@@ -113,9 +113,9 @@ func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 	}
 }
 
-// The failover takes at most two terms and a bounded time, and the new leader stays. Three voters need the slow one for
-// a quorum, and so wait for its disk. Five voters do not, even if it is the first to run for election or its disk has
-// hung.
+// The leader is killed or frozen while one follower has a slow disk. The failover takes at most two terms, and the new
+// leader stays. Three voters need the slow one for a quorum, and may take nine seconds. Five voters take at most four
+// heartbeat timeouts, even if the slow one is the first to run for election or its disk has hung.
 func TestFailoverWithOneSlowVoter(t *testing.T) {
 	tier.Slow(t)
 	tests := []struct {
@@ -185,7 +185,7 @@ func TestAnElectionTakesTwoSyncsOnEachVoter(t *testing.T) {
 				c.WaitLeader(old)
 				for _, i := range survivors {
 					if got := c.Disk(i).Syncs() - before[i]; got != 2 {
-						t.Errorf("%s synced %d times, want 2", c.Name(i), got)
+						t.Errorf("%s synced %d times during the election, want 2", c.Name(i), got)
 					}
 					c.Disk(i).SlowAppends(0)
 				}
@@ -239,7 +239,7 @@ func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 			for i, stats := range revealed {
 				v := stored[c.Name(i)]
 				if v.term < stats.Term || v.term < v.voteTerm {
-					t.Errorf("after %v: %s was in term %d, but stored %+v", after, c.Name(i), stats.Term, v)
+					t.Errorf("power loss after %v: %s was in term %d but stored %+v, want a term no lower than that or the term of its vote", after, c.Name(i), stats.Term, v)
 				}
 				if v.voteTerm > oldTerm && v.candidate != c.Name(i) {
 					sawVote = true
@@ -250,7 +250,7 @@ func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 				sawLeader = sawLeader || stats.Leader
 				for name, v := range stored {
 					if stats.Leader && v != (storedVote{stats.Term, stats.Term, c.Name(i)}) {
-						t.Errorf("after %v: %s led term %d, but %s stored %+v", after, c.Name(i), stats.Term, name, v)
+						t.Errorf("power loss after %v: %s led term %d but %s stored %+v, want a vote for that leader in that term", after, c.Name(i), stats.Term, name, v)
 					}
 				}
 			}
@@ -291,8 +291,8 @@ func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 	}
 }
 
-// The candidate waits for a voter whose disk hangs, and refuses pre-votes meanwhile. The third voter then returns. A
-// write must succeed within a second, which needs that voter's vote.
+// The leader of three voters crashes, and the candidate waits for the vote of a follower whose disk hangs. When the old
+// leader restarts, the candidate must ask for its vote, so that a write succeeds within a second.
 func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		old, fast, hung := w.Leader(), w.Followers()[0], w.Followers()[1]
@@ -306,9 +306,9 @@ func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
 	})
 }
 
-// The first voter to lose the leader gets a pre-vote from a voter whose disk then hangs. The last voter hears the
-// leader for a little longer, and so denies the first request. The candidate must ask it again, so that a write
-// succeeds.
+// The leader of five voters is cut off, and one follower's disk hangs. Another follower keeps its connection to the
+// leader a little longer, and so denies the candidate's first request. The candidate must ask that follower again, so
+// that it wins and a write succeeds.
 func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 		old, followers := w.Leader(), w.Followers()
@@ -359,7 +359,7 @@ func TestAFastCandidateWaitsForTheSlowVotersThatItNeeds(t *testing.T) {
 				}
 				w.Crash(old)
 				if !w.succeeds(followers[0], 12*sync, sequential("x")) || w.highestTerm() > term+2 {
-					t.Errorf("want a write within 12 syncs and two terms after term %d\n%s", term, w.Describe())
+					t.Errorf("after the crash in term %d, the write failed or the election took too many terms; want success within 12 syncs and two terms\n%s", term, w.Describe())
 				}
 			})
 		})

@@ -36,12 +36,12 @@ func awaitRequests(t *testing.T, c *raftfsmtest.Cluster, members []int) time.Dur
 	for _, m := range members {
 		wg.Go(func() {
 			if _, err := c.Node(m).Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/probe"), "x")}}); err != nil {
-				t.Errorf("write through %s: %v", c.Name(m), err)
+				t.Errorf("a write through %s returned %v, want nil", c.Name(m), err)
 			}
 		})
 		wg.Go(func() {
 			if _, err := c.Node(m).Linearizable(ctx); err != nil {
-				t.Errorf("read through %s: %v", c.Name(m), err)
+				t.Errorf("a linearizable read through %s returned %v, want nil", c.Name(m), err)
 			}
 		})
 	}
@@ -106,7 +106,7 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 					c.Heal()
 					w.check(t, c.Converge())
 					if len(w.errs) > 0 {
-						t.Errorf("seed %d: writes failed: %v", seed, w.errs)
+						t.Errorf("seed %d: writes during the failover failed with %v, want no errors", seed, w.errs)
 					}
 				})
 			}
@@ -120,7 +120,9 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 	}
 }
 
-// Each fault lasts for up to three heartbeat timeouts, but leaves the leader with a quorum that responds.
+// For up to three heartbeat timeouts, a minority of the voters is frozen, cut off from the leader or blocked on its
+// disks, or all followers have slow disks. A quorum still responds to the leader, so the leader and its term must not
+// change.
 func TestFollowersThatMissHeartbeatsDoNotDeposeAHealthyLeader(t *testing.T) {
 	faults := []struct {
 		name   string
@@ -169,7 +171,7 @@ func TestFollowersThatMissHeartbeatsDoNotDeposeAHealthyLeader(t *testing.T) {
 					}
 					t.Logf("the faults caused %d pre-votes", countElections(c)-preVotes)
 					if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-						t.Errorf("the leader of term %d was deposed\n%s", term, c.Describe())
+						t.Errorf("after the faults, the leader of term %d is in term %d (leads: %t), want it to lead in the same term\n%s", term, s.Term, s.Leader, c.Describe())
 					}
 				})
 			})

@@ -37,7 +37,9 @@ func text(l List) string {
 	return strings.Join(entries, ",")
 }
 
-// The hash is ZooKeeper's test vector (AuthTest.testGenerateDigest). A caller with the password matches both hash formats.
+// OldDigestOf reproduces ZooKeeper's test vector (AuthTest.testGenerateDigest). A caller with the right password
+// matches ACL entries in ZooKeeper's hash format and in holt's, and a caller with a wrong password is denied. IDs lists
+// only the digest in holt's format.
 func TestZooKeeperDigestsAreAccepted(t *testing.T) {
 	id := OldDigestOf("super", "test")
 	if id.String() != "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=" {
@@ -55,7 +57,9 @@ func TestZooKeeperDigestsAreAccepted(t *testing.T) {
 	}
 }
 
-// Each of ZooKeeper's schemes is tested with matching identities and with near misses.
+// Allows grants read access only if a world, digest, ip or x509 entry both matches the caller and has that permission.
+// Near misses, such as a wrong password or an address outside the prefix, are denied. The superuser needs no matching
+// entry.
 func TestEntriesMatchIdentities(t *testing.T) {
 	addr := func(s string) ID { return AddrID(netip.MustParseAddr(s)) }
 	bob, subject := DigestOf("bob", "secret"), ID{X509, "CN=bob,O=Example"}
@@ -94,7 +98,7 @@ func TestEntriesMatchIdentities(t *testing.T) {
 	}
 }
 
-// A caller has the union of the permissions of all matching entries.
+// A caller has the union of the permissions of all matching ACL entries.
 func TestPermissionsAddUp(t *testing.T) {
 	bob := DigestOf("bob", "b")
 	l := list(t, "world:anyone:r,"+bob.String()+":cd")

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// External identities are SASL principals, and users and groups with a provider's prefix. Their entries survive
-// encoding and match no local name. Legacy and WithoutExternal remove them from a caller.
+// External identities are SASL principals, and users and groups with a provider's prefix. An ACL entry for one survives
+// encoding and matches only that identity, never a local user or group of the same name. Who.Legacy and
+// Who.WithoutExternal remove external identities from a caller.
 func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 	ids := []ID{
 		{User, "k8s:system:serviceaccount:pay:billing"},

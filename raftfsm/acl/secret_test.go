@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// MaskTokens replaces an API token or a JWT inside a name with [token], and leaves ordinary names and short fragments
+// of a token unchanged. ID.Masked does the same for the user name of a digest.
 func TestTokensInNamesAreMasked(t *testing.T) {
 	token := "holt_" + strings.Repeat("0f", 24)
 	const jwt = "eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.c2ln-_"

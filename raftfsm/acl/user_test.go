@@ -10,11 +10,13 @@ func callerOf(t *testing.T, ids ...ID) Who {
 	t.Helper()
 	w, err := NewWho(ids...)
 	if err != nil || w.Validate() != nil {
-		t.Fatalf("NewWho: %v; Validate: %v", err, w.Validate())
+		t.Fatalf("NewWho() = %v and Validate() = %v, want no errors", err, w.Validate())
 	}
 	return w
 }
 
+// A user entry of an ACL does not match a group, digest or certificate of the same name, and a group entry does not
+// match a user. A caller that matches both entries has the permissions of both. The list survives encoding.
 func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
 	entries, err := Parse("user:ann:rw,group:pay:c")
 	if err != nil {
@@ -66,7 +68,8 @@ func TestControlCharactersInStoredDigestsStayReadable(t *testing.T) {
 	}
 }
 
-// Who.User returns the name of a user identity or of the superuser. A digest or a certificate alone gives no name.
+// Who.User returns the name of the caller's user identity. For a superuser that logged in with a digest, it returns
+// that digest's name. A digest or a certificate alone gives no name.
 func TestWhoUserIsAVerifiedName(t *testing.T) {
 	for want, ids := range map[string][]ID{
 		"":     {DigestOf("ann", "secret"), {X509, "CN=ann"}},
@@ -80,7 +83,8 @@ func TestWhoUserIsAVerifiedName(t *testing.T) {
 	}
 }
 
-// Legacy drops the user, group and x509 identities. WithoutDigests drops the digests of the selected users.
+// Who.Legacy drops the user and group identities, and keeps only the first maxLegacyIDs of the others.
+// Who.WithoutDigests drops the digests of the selected users, in both hash formats.
 func TestLegacyAndWithoutDigestsRemoveIdentities(t *testing.T) {
 	ann, oldAnn, bob, ip := DigestOf("ann", "a"), OldDigestOf("ann", "a"), DigestOf("bob", "b"), ID{IP, "10.0.0.1"}
 	w := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, ann, oldAnn, bob, ip, ID{X509, "CN=ann"})
@@ -98,7 +102,7 @@ func TestACallersIdentitiesAreLimitedInCountAndSize(t *testing.T) {
 	for _, ids := range [][]ID{slices.Repeat([]ID{small}, MaxIDs), slices.Repeat([]ID{large}, MaxWhoBytes/(headBytes+MaxIDBytes))} {
 		full := callerOf(t, ids...)
 		if _, err := NewWho(append(ids, small)...); err == nil || (full+callerOf(t, small)).Validate() == nil {
-			t.Errorf("%d identities were accepted, want an error", len(ids)+1)
+			t.Errorf("NewWho() or Validate() accepted %d identities, want an error from both", len(ids)+1)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The list shows the latest error and the time of the first. A failure is logged again only if its text has changed and
-// logPause has passed, and the recovery is logged once.
+// While a background task fails, Failures shows its latest error and the time of its first, and a success removes it. A
+// failure is logged again only if its text has changed and logPause has passed. The recovery is logged once.
 func TestFailureIsListedUntilTheTaskSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
@@ -29,7 +29,7 @@ func TestFailureIsListedUntilTheTaskSucceeds(t *testing.T) {
 				t.Errorf("Failures() = %v, want %q since %v", got, step.text, began)
 			}
 			if got := strings.Count(out.String(), "cannot sweep"); got != step.lines {
-				t.Errorf("after %v, the log has %d lines, want %d", time.Since(began), got, step.lines)
+				t.Errorf("after %v, the failure has been logged %d times, want %d", time.Since(began), got, step.lines)
 			}
 		}
 		status.Report(nil)
@@ -92,7 +92,7 @@ func TestFailureLapsesUnlessItIsRepeated(t *testing.T) {
 		}
 		time.Sleep(40 * time.Second)
 		if got := list.Failures(); len(got) != 0 {
-			t.Errorf("Failures() = %v, want none", got)
+			t.Errorf("after Task.Lapse passed without a report, Failures() = %v, want none", got)
 		}
 	})
 }

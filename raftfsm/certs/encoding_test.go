@@ -34,8 +34,8 @@ var savedAs = map[string]func(string) string{
 	"UTF-16BE":         func(s string) string { return toUTF16(binary.BigEndian, "\uFEFF"+s) },
 }
 
-// ReadPassword consumes only the first line. It rejects an empty or overlong password, and UTF-16 without a byte order
-// mark.
+// ReadPassword accepts UTF-8 and UTF-16 files with a byte order mark or CRLF line endings, and consumes only the first
+// line. It rejects an empty or overlong password, and UTF-16 without a byte order mark.
 func TestReadPasswordDecodesCommonFileEncodings(t *testing.T) {
 	const password = " pä\u010a\u0a0d🔑 " // In UTF-16, some of its bytes are those of line endings.
 	for name, save := range savedAs {
@@ -73,8 +73,8 @@ func newCAText(t *testing.T) (cert, key string) {
 	return string(c), string(k)
 }
 
-// Encodings may be mixed within a CA bundle. A truncated certificate in a bundle is an error, and one that is commented
-// out is ignored.
+// Certificates and keys may have CRLF line endings or a byte order mark, or be in UTF-16, and these encodings may be
+// mixed within a CA bundle. A truncated certificate in a bundle is an error, and one that is commented out is ignored.
 func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 	cert, key := newCAText(t)
 	other, _ := newCAText(t)
@@ -97,6 +97,8 @@ func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 	}
 }
 
+// Files.Read fails for a private key that is encrypted with a passphrase. The error names the key file and says that
+// the key is encrypted.
 func TestAnEncryptedKeyIsReported(t *testing.T) {
 	cert, _ := newCAText(t)
 	files := certs.Files{Cert: filepath.Join(t.TempDir(), "cert"), Key: filepath.Join(t.TempDir(), "key")}

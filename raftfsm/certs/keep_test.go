@@ -58,8 +58,8 @@ func authority(t *testing.T) *Authority {
 	return ca
 }
 
-// Replaced files take effect once they match each other and the member. Until then, the old certificate stays in use,
-// and a mismatch that persists is logged once.
+// A replaced certificate is loaded once its key has been replaced too. Until then, the old certificate stays in use,
+// and a mismatch that persists is logged once. A certificate for another member is rejected with a warning.
 func TestFilesThatChangeAreReadAgain(t *testing.T) { synctest.Test(t, testFilesThatChange) }
 
 func testFilesThatChange(t *testing.T) {
@@ -94,7 +94,7 @@ func testFilesThatChange(t *testing.T) {
 	poll()
 	poll()
 	if k.Now() != first || strings.Count(logged.String(), "\n") != 1 || !strings.Contains(logged.String(), "cannot be used") {
-		t.Errorf("after a lasting mismatch, want the old certificate and one warning; log: %s", logged.String())
+		t.Errorf("after a lasting mismatch, the old certificate is in use: %t; want true and one warning in the log: %s", k.Now() == first, logged.String())
 	}
 	f.write(f.Key, key)
 	poll()
@@ -145,11 +145,13 @@ func TestValidityWarningsAreLogged(t *testing.T) {
 		logged.Reset()
 		k.warnAboutValidity(at.now)
 		if got := logged.String(); (at.wantLog == "") != (got == "") || !strings.Contains(got, at.wantLog) {
-			t.Errorf("at %v, logged %q, want %q", at.now, got, at.wantLog)
+			t.Errorf("warnAboutValidity(%v) logged %q, want %q", at.now, got, at.wantLog)
 		}
 	}
 }
 
+// If the certificate, key or CA file is empty, too large or has the wrong contents, the error of Files.Read names that
+// file. A missing key file gives ErrNotExist.
 func TestReadErrorNamesTheInvalidFile(t *testing.T) {
 	f, ca := newCertDir(t), authority(t)
 	cert, _ := f.issue(ca, For{Name: "m1", Life: time.Hour})

@@ -7,8 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Each transaction keeps its author, and needs the rules of version 7 only if it has one. A malformed author is
-// rejected.
+// Each transaction of a command keeps its author in a round trip, and NeedsSeventhRules is true only for a transaction
+// that has one. Decode rejects a malformed author.
 func TestAuthorsSurviveEncoding(t *testing.T) {
 	ann, bob := znode.NewAuthor("ann", true, netip.IPv6Loopback()), znode.NewAuthor("bob", false, netip.Addr{})
 	var decoded Command // It is reused, as in the state machine.
@@ -29,6 +29,6 @@ func TestAuthorsSurviveEncoding(t *testing.T) {
 	}
 	malformed := Command{Txns: []znode.Txn{{Author: "\x10short", Ops: []znode.Op{znode.PutOp(znode.Root, "x")}}}}
 	if decoded.Decode(malformed.Append(nil)) == nil {
-		t.Error("a malformed author was decoded")
+		t.Error("Decode() accepted a malformed author, want an error")
 	}
 }

@@ -50,7 +50,7 @@ func TestDecodeValidatesBatches(t *testing.T) {
 		{"none", false, rawBatch(0)},
 		{"fewer than declared", false, rawBatch(2, rawTxn(0, nil, create))},
 		{"more than declared", false, rawBatch(1, rawTxn(0, nil, create), rawTxn(0, nil, create))},
-		{"more than memory holds", false, rawBatch(math.MaxUint64, rawTxn(0, nil, create))},
+		{"a transaction count of MaxUint64", false, rawBatch(math.MaxUint64, rawTxn(0, nil, create))},
 		{"as many as the limit allows", true, rawBatch(MaxBatchTxns, many(MaxBatchTxns, 1)...)},
 		{"too many transactions", false, rawBatch(MaxBatchTxns+1, many(MaxBatchTxns+1, 1)...)},
 		{"as many ops as the limit allows", true, rawBatch(2, many(2, MaxBatchOps/2)...)},
@@ -63,8 +63,8 @@ func TestDecodeValidatesBatches(t *testing.T) {
 		{"a session", true, rawBatch(1, rawTxn(txnSession, ann, create))},
 		{"a session and a key", true, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), create))},
 		{"a session without its key", false, rawBatch(1, rawTxn(txnSession, nil, create))},
-		{"an unknown flag of a head", false, rawBatch(1, rawTxn(txnFlags, nil, create))},
-		{"no head", false, rawBatch(1, rawCommand(1, 1, create)[10:])},
+		{"an unknown flag in a transaction header", false, rawBatch(1, rawTxn(txnFlags, nil, create))},
+		{"no transaction header", false, rawBatch(1, rawCommand(1, 1, create)[10:])},
 		{"a create with an idempotency key", true, idempotent(create)},
 		{"a watch with an idempotency key", false, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), watch))},
 		{"a watch", true, rawBatch(1, rawTxn(txnSession, ann, watch))},
@@ -99,7 +99,7 @@ func TestDecodeValidatesBatches(t *testing.T) {
 		{"exists where absent", false, one(op{kind: 13, flags: opAbsent, path: "/"})},
 	} {
 		if err := new(Command).Decode(tt.bytes); (err == nil) != tt.ok {
-			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
+			t.Errorf("%s: Decode() = %v, want valid = %t (an invalid input must give ErrMalformed)", tt.name, err, tt.ok)
 		} else if err != nil {
 			checkMalformed(t, tt.bytes, "%s", tt.name)
 		}

@@ -36,16 +36,19 @@ func sampleBatch() *Command {
 	}}
 }
 
+// A command with several transactions encodes to and decodes from its golden file.
 func TestBatchFormatIsFixed(t *testing.T) {
 	want := golden(t, "testdata/batch-v1.hex")
 	if got := sampleBatch().Append(nil); !bytes.Equal(got, want) {
-		t.Errorf("the batch is written as\n%s\nand not as in the golden file\n%s", hex.Dump(got), hex.Dump(want))
+		t.Errorf("the batch is encoded as\n%s\nwant the golden file\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	if got := decoded(t, want); !reflect.DeepEqual(got, sampleBatch()) {
 		t.Errorf("the golden file reads as %+v, want %+v", got, sampleBatch())
 	}
 }
 
+// Decode returns ErrMalformed for a batch that is truncated, has an extra byte or has no transaction. Validate and
+// Decode accept a batch at the limits on transactions, ops and data, and reject one above them.
 func TestTruncatedOrOversizedBatchIsRejected(t *testing.T) {
 	b := sampleBatch().Append(nil)
 	if n := sampleBatch().Size(); len(b) > n {
@@ -80,7 +83,7 @@ func TestTruncatedOrOversizedBatchIsRejected(t *testing.T) {
 		{"too much data", of(5, 1, znode.LegacyTxnBytes/4), false},
 	} {
 		if err := tt.c.Validate(); (err == nil) != tt.ok {
-			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
+			t.Errorf("%s: Validate() = %v, want success: %t", tt.name, err, tt.ok)
 		}
 		if b := tt.c.Append(nil); tt.ok {
 			decoded(t, b)
@@ -97,6 +100,8 @@ func (c *Command) appendEmpty() []byte {
 	return append(b, 1, 0)
 }
 
+// Random batches are decoded one after another into the same Command. Each result equals the original, with nothing
+// left from the previous batch, and each encoding fits in Size.
 func TestDecodeOverwritesAReusedCommand(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		used := new(Command)

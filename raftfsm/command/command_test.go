@@ -76,10 +76,11 @@ func checkMalformed(t *testing.T, b []byte, what string, args ...any) {
 	}
 }
 
+// A command with one transaction of basic ops encodes to and decodes from its golden file.
 func TestCommandFormatIsFixed(t *testing.T) {
 	want := golden(t, "testdata/command-v1.hex")
 	if got := everyOp().Append(nil); !bytes.Equal(got, want) {
-		t.Errorf("the command is written as\n%s\nand not as in the golden file\n%s", hex.Dump(got), hex.Dump(want))
+		t.Errorf("the command is encoded as\n%s\nwant the golden file\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	if got := decoded(t, want); !reflect.DeepEqual(got, everyOp()) {
 		t.Errorf("the golden file reads as %+v, want %+v", got, everyOp())
@@ -112,6 +113,8 @@ func sameOp(x, y znode.Op) bool {
 	return reflect.DeepEqual(x, y)
 }
 
+// A random command is unchanged by encoding and decoding. Append keeps the buffer's contents and adds at most Size
+// bytes.
 func TestCommandRoundTrip(t *testing.T) {
 	used := new(Command) // reused, to check that Decode overwrites every field
 	rapid.Check(t, func(t *rapid.T) {
@@ -155,7 +158,8 @@ func rawCommand(kind byte, count uint64, ops ...op) []byte {
 	return b
 }
 
-// The table pairs valid and invalid encodings. Decode must accept only commands that are safe to apply.
+// Decode accepts well-formed commands within the limits on ops, data and tags. It returns ErrMalformed beyond those
+// limits, and for a wrong op count, an unknown kind or mode, an invalid path, or a flag that does not fit its op.
 func TestDecodeValidatesCommands(t *testing.T) {
 	create := op{kind: 1, path: "/a"}
 	set := func(rest ...byte) op { return op{kind: 3, flags: opIf, path: "/a", rest: rest} }
@@ -182,7 +186,7 @@ func TestDecodeValidatesCommands(t *testing.T) {
 		{"as many ops as the limit allows", true, rawCommand(1, 1024, many(1024, create)...)},
 		{"more ops than in a batch", true, rawCommand(1, 1025, many(1025, create)...)},
 		{"too many ops", false, rawCommand(1, znode.MaxTxnWork+1, create)},
-		{"a number of ops that no memory holds", false, rawCommand(1, math.MaxUint64, create)},
+		{"an op count of MaxUint64", false, rawCommand(1, math.MaxUint64, create)},
 		{"4 MiB of data", true, rawCommand(1, 4, many(4, op{kind: 1, path: "/a", data: mib})...)},
 		{"too much data", false, rawCommand(1, 18, append(many(17, op{kind: 1, path: "/a", data: mib}), op{kind: 1, path: "/a", data: "x"})...)},
 		{"data larger than a znode's", false, rawCommand(1, 1, op{kind: 1, path: "/a", data: strings.Repeat(mib, 16) + "x"})},
@@ -219,7 +223,7 @@ func TestDecodeValidatesCommands(t *testing.T) {
 		{"a seal of no session", false, rawCommand(1, 1, op{kind: 5, flags: opSeal, path: "/a", rest: make([]byte, 32)})},
 	} {
 		if err := new(Command).Decode(tt.bytes); (err == nil) != tt.ok || err != nil && !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
+			t.Errorf("%s: Decode() = %v, want valid = %t (an invalid input must give ErrMalformed)", tt.name, err, tt.ok)
 		}
 	}
 }
@@ -234,7 +238,8 @@ func TestOversizedCommandIsRejected(t *testing.T) {
 	}
 }
 
-// A transaction that reaches all the legacy limits fits in MaxCommandBytes and survives a round trip.
+// A transaction that reaches LegacyTxnOps, LegacyTxnBytes and LegacyPathBytes, with MaxTags on each op, fits in
+// MaxCommandBytes and survives a round trip.
 func TestLargestCommandFits(t *testing.T) {
 	p := znode.MustPath("/" + strings.Repeat("x", znode.LegacyPathBytes-1))
 	tags := make([]znode.Tag, znode.MaxTags)

@@ -22,6 +22,7 @@ func checkMalformedEntry(t *testing.T, b []byte, what string, args ...any) {
 	}
 }
 
+// A log entry with commands and one without each encode to and decode from their golden files.
 func TestEntryFormatIsFixed(t *testing.T) {
 	for _, tt := range []struct {
 		file  string
@@ -76,6 +77,8 @@ func TestAppendingToACommandDoesNotChangeItsEntry(t *testing.T) {
 	}
 }
 
+// Decode and CheckEntry reject a log entry that is truncated at any point or has any one bit flipped. Decode also
+// rejects an extra byte.
 func TestDamagedEntryIsRefused(t *testing.T) {
 	b := golden(t, "testdata/entry-v1.hex")
 	if err := CheckEntry(b); err != nil {
@@ -118,10 +121,10 @@ func TestDecodeValidatesEntries(t *testing.T) {
 		ok    bool
 		bytes []byte
 	}{
-		{"an epoch", true, commands(0, 0)},
+		{"no commands", true, commands(0, 0)},
 		{"as many commands as the limit allows", true, commands(256, 256)},
 		{"too many commands", false, commands(257, 257)},
-		{"a number of commands that no memory holds", false, commands(math.MaxUint64, 9)},
+		{"a command count of MaxUint64", false, commands(math.MaxUint64, 9)},
 		{"fewer commands than declared", false, commands(2, 1)},
 		{"more commands than declared", false, commands(1, 2)},
 		{"a command longer than the entry", false, sealed([]byte{1, 1, 1, 5, 'x'})},
@@ -131,7 +134,7 @@ func TestDecodeValidatesEntries(t *testing.T) {
 		{"another version", false, append([]byte{2}, commands(0, 0)[1:]...)},
 	} {
 		if err := new(Entry).Decode(tt.bytes); (err == nil) != tt.ok || err != nil && !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
+			t.Errorf("%s: Decode() = %v, want valid = %t (an invalid input must give ErrMalformed)", tt.name, err, tt.ok)
 		}
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// NotDone and MayRetry classify errors by whether the write was certainly not applied, and whether a retry can help.
+// NotDone is true for errors after which the write was certainly not applied, and false for ErrUnknown, a timeout and
+// nil. MayRetry is the same, except that it is also false for ErrShuttingDown and ErrDiskFull.
 func TestNotDoneAndMayRetryClassifyErrors(t *testing.T) {
 	for _, tt := range []struct {
 		err     error

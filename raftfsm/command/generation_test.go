@@ -25,7 +25,7 @@ func TestGenerationsNullDataAndPreservedStatsRoundTrip(t *testing.T) {
 			t.Errorf("round trip of %+v = %+v, %v, want the same value, encoded within Size()", want, got, err)
 		}
 		if got.Decode(b[:len(b)-1]) == nil {
-			t.Errorf("a truncated %s is accepted", txn.Ops[0].Kind)
+			t.Errorf("Decode() accepted a truncated %s command, want an error", txn.Ops[0].Kind)
 		}
 	}
 }

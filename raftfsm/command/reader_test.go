@@ -2,6 +2,7 @@ package command
 
 import "testing"
 
+// After a read beyond the end of the input, later reads return zero values and end reports an error.
 func TestReaderErrorIsSticky(t *testing.T) {
 	r := reader{b: []byte{3, 2, 1}}
 	if n := r.uint64(); n != 0 || !r.bad {

@@ -45,11 +45,11 @@ func TestRestoreStepRoundTrip(t *testing.T) {
 		}
 		for i := range b {
 			if err := got.Decode(b[:i]); !errors.Is(err, ErrMalformed) {
-				t.Errorf("%+v, its first %d bytes: %v, want ErrMalformed", s, i, err)
+				t.Errorf("%+v: Decode() of the first %d bytes = %v, want ErrMalformed", s, i, err)
 			}
 		}
 		if got.Release(); got.Restore != nil {
-			t.Error("a step is kept after Release")
+			t.Errorf("after Release(), Restore = %+v, want nil", got.Restore)
 		}
 	}
 }
@@ -95,7 +95,8 @@ func TestInvalidRestoreStepsAreRejected(t *testing.T) {
 	}
 }
 
-// Existing logs must stay readable, so these bytes must never change.
+// Each kind of restore step encodes to the bytes in the golden file. Existing logs must stay readable, so these bytes
+// must never change.
 func TestRestoreStepFormatIsFixed(t *testing.T) {
 	var lines strings.Builder
 	for _, s := range steps() {

@@ -7,7 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// For an empty, unknown or restore command, AffectedSessions returns false, because any session may be affected.
+// AffectedSessions returns the session that an encoded command expires or takes over, and none for a session's ordinary
+// writes. For an empty, unknown or restore command it returns false, because any session may be affected.
 func TestAffectedSessionsListsExpiriesAndTakeoversButNotWrites(t *testing.T) {
 	key, set := znode.SessionKey{1}, znode.SetOp(znode.Root, "")
 	for name, c := range map[string]struct {

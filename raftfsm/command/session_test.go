@@ -45,6 +45,7 @@ func sessionCommands() []*Command {
 	return commands
 }
 
+// The commands for sessions, watches and ephemerals encode to and decode from their golden file.
 func TestSessionCommandFormatIsFixed(t *testing.T) {
 	want := golden(t, "testdata/session-commands-v1.hex")
 	var got []byte
@@ -52,7 +53,7 @@ func TestSessionCommandFormatIsFixed(t *testing.T) {
 		got = c.Append(got)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("the commands are written as\n%s\nand not as in the golden file\n%s", hex.Dump(got), hex.Dump(want))
+		t.Errorf("the commands are encoded as\n%s\nwant the golden file\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	for _, c := range sessionCommands() {
 		n := min(len(c.Append(nil)), len(want))
@@ -63,7 +64,8 @@ func TestSessionCommandFormatIsFixed(t *testing.T) {
 	}
 }
 
-// A command without a session has kind 1 and no key. A session changes only the kind and adds the key, which Decode copies.
+// The encoding of a command in a session differs from that of the same command without one only in its kind byte and
+// the added session key. Decode copies the key, and clears it in a reused Command if the next command has none.
 func TestSessionKeyIsOptionalInACommand(t *testing.T) {
 	c := &Command{Txns: []znode.Txn{txn(znode.SetOp(znode.MustPath("/a"), "x"))}}
 	plain := c.Append(nil)
@@ -150,6 +152,9 @@ func keylessSessionFields(owner, timeout, term uint64, reason, watch byte) []byt
 	return b
 }
 
+// Decode accepts well-formed commands that open or close a session, add or remove a watch, or create an ephemeral. It
+// returns ErrMalformed if a required session is missing, if an op that must be alone in its transaction is not, or if a
+// timeout, reason, mode or other field is invalid.
 func TestDecodeValidatesSessionCommands(t *testing.T) {
 	const s = opSession
 	withoutSession := func(ops ...op) []byte { return rawCommand(1, uint64(len(ops)), ops...) }
@@ -223,7 +228,7 @@ func TestDecodeValidatesSessionCommands(t *testing.T) {
 		{"truncated session fields", false, inSession(withFields(add, add.rest[:37]))},
 	} {
 		if err := new(Command).Decode(tt.bytes); (err == nil) != tt.ok {
-			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
+			t.Errorf("%s: Decode() = %v, want valid = %t (an invalid input must give ErrMalformed)", tt.name, err, tt.ok)
 		} else if err != nil {
 			checkMalformed(t, tt.bytes, "%s", tt.name)
 		}

@@ -26,8 +26,9 @@ func (f responseDropper) InstallSnapshot(id raft.ServerID, at raft.ServerAddress
 	return err
 }
 
-// The leader resends a snapshot, and sends nothing else, until it gets a response. A member that refused a snapshot that
-// it already has would never catch up.
+// A lagging member installs a snapshot, but its response is dropped. The member must still catch up. The leader resends
+// the snapshot, and nothing else, until it gets a response, so the member must not refuse a snapshot that it already
+// has.
 func TestAMemberCatchesUpIfItsSnapshotResponseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var installs atomic.Int32

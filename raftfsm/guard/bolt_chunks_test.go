@@ -119,6 +119,8 @@ func TestChunksAreWrittenOnlyOnceOlderProgramsAreRefused(t *testing.T) {
 	}
 }
 
+// A large log entry is stored in chunks. If a chunk is missing, changed or added, either GetLog or the verification of
+// the entry's checksums fails.
 func TestDamagedChunksAreDetected(t *testing.T) {
 	second := append(entryKey(1), 0, 0, 0, 1)
 	for name, change := range map[string]func(*bbolt.Tx, *bbolt.Bucket) error{

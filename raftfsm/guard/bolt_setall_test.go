@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// SetAll writes two keys in one bbolt transaction, and both are present after the database is reopened.
 func TestSetAllUsesOneTransaction(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
 	db, err := OpenBolt(path)

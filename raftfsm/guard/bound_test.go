@@ -41,8 +41,9 @@ func sized(first uint64, sizes ...int) (out []*raft.Log) {
 	return out
 }
 
-// An append is limited to MaxAppendBytes so that it arrives in time, and its commit index to the last entry that it
-// matches in the follower's log. Raft reads its progress from the request, so the request itself must be shortened too.
+// The transport shortens an AppendEntries request to MaxAppendBytes, but always sends its first entry. It also lowers
+// the commit index to the last index that the request covers. Raft reads its progress from the request, so the caller's
+// request must be shortened too.
 func TestAppendIsBounded(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -65,8 +66,8 @@ func TestAppendIsBounded(t *testing.T) {
 	}
 }
 
-// Only a failure to store the entries becomes an error. Raft must still see the rejections for a log mismatch or a later
-// term.
+// AppendEntries returns ErrNotStored if the follower's response shows that it failed to store the entries. A rejection
+// for a log mismatch or a later term is not an error, because Raft must see it.
 func TestFollowerThatCannotStoreIsAnError(t *testing.T) {
 	for _, c := range []struct {
 		name     string

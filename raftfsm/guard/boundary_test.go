@@ -79,10 +79,10 @@ func TestDivergedFollowerCatchesUpWithOneSnapshot(t *testing.T) {
 	for _, exact := range []bool{false, true} {
 		stock := divergedFollower(t, false, exact)
 		if stock.caughtUp || stock.installs < 10 || stock.stale == 0 && !exact {
-			t.Errorf("exact %t: stock raft no longer shows #697: %+v; is the guard still needed?", exact, stock)
+			t.Errorf("exact %t: without the guard, the outcome is %+v, want at least 10 snapshot installations and no catch-up; is the guard still needed?", exact, stock)
 		}
 		if got, want := divergedFollower(t, true, exact), (outcome{installs: 1, caughtUp: true}); got != want {
-			t.Errorf("exact %t: guarded: %+v, want %+v", exact, got, want)
+			t.Errorf("exact %t: with the guard, the outcome is %+v, want %+v", exact, got, want)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func TestBoundaryDropsEntriesThatDoNotMatchTheSnapshot(t *testing.T) {
 			first, _ := logs.FirstIndex()
 			last, _ := logs.LastIndex()
 			if first != c.wantFirst || last != c.wantLast {
-				t.Errorf("log is %d to %d, want %d to %d", first, last, c.wantFirst, c.wantLast)
+				t.Errorf("after Boundary(), the log runs from %d to %d, want %d to %d", first, last, c.wantFirst, c.wantLast)
 			}
 			var e raft.Log
 			if err := logs.GetLog(c.index, &e); err != nil {
@@ -152,10 +152,10 @@ func TestOlderBoundaryDoesNotReplaceNewer(t *testing.T) {
 	noError(t, logs.Boundary(8, 2))
 	var e raft.Log
 	if err := logs.GetLog(10, &e); err != nil || e.Term != 3 {
-		t.Errorf("entry 10: term %d, %v, want term 3", e.Term, err)
+		t.Errorf("GetLog(10) = term %d, %v, want term 3", e.Term, err)
 	}
 	if err := logs.GetLog(8, &e); err != raft.ErrLogNotFound {
-		t.Errorf("entry 8: %v, want not found", err)
+		t.Errorf("GetLog(8) = %v, want ErrLogNotFound", err)
 	}
 }
 

@@ -96,6 +96,9 @@ func TestWritesOfAnOlderProgramAreNotMistakenForDamage(t *testing.T) {
 	}
 }
 
+// AddChecksums is interrupted while it rewrites the log, before a rename and at a directory sync, each time with a
+// power loss. RefuseOlderPrograms fails until a later call has completed, after which the log and a JSON file pass
+// verification.
 func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
 	const last = 3 * rewriteEntries
 	dir := checksummedDirectory(t)
@@ -280,6 +283,8 @@ func checkValue(e *raft.Log) error {
 	return nil
 }
 
+// The type, term or data of a stored log entry changes in memory. GetLog or AppendEntries fails, one fatal error is
+// reported, and nothing is sent to the follower.
 func TestAnEntryDamagedInMemoryIsFatalAndIsNotSent(t *testing.T) {
 	for name, c := range map[string]struct {
 		cacheBytes    int
@@ -310,7 +315,7 @@ func TestAnEntryDamagedInMemoryIsFatalAndIsNotSent(t *testing.T) {
 				err = trans.AppendEntries("b", "b", &raft.AppendEntriesRequest{Entries: []*raft.Log{read}}, &raft.AppendEntriesResponse{})
 			}
 			if err == nil || inner.appends != 0 || len(g.fatal) != 1 {
-				t.Errorf("got the error %v, %d appends and the fatal errors %v; want no append and one fatal error", err, inner.appends, g.fatal)
+				t.Errorf("reading and sending the damaged entry gave the error %v, %d appends and the fatal errors %v; want an error, no append and one fatal error", err, inner.appends, g.fatal)
 			}
 		})
 	}
@@ -367,6 +372,8 @@ func TestASnapshotDamagedWhileItIsSentStaysIncomplete(t *testing.T) {
 	}
 }
 
+// The process dies after the Raft library has completed a snapshot, but before its checksum is written. Reopening the
+// snapshot store adds the checksum and lists the snapshot.
 func TestASnapshotGetsItsChecksumAfterACrash(t *testing.T) {
 	dir := checksummedDirectory(t)
 	store, err := OpenStore(dir, testIdentity)

@@ -26,6 +26,8 @@ func followerAt(t *testing.T, snapshot, applied uint64) (follower *Transport, le
 	return follower, leader
 }
 
+// A follower removes the entries that its snapshot covers from an incoming AppendEntries request, and keeps the later
+// entries and the commit index. The request is unchanged if that snapshot has not been applied.
 func TestAppendSkipsEntriesThatTheSnapshotCovers(t *testing.T) {
 	for name, tt := range map[string]struct {
 		applied, prev, last uint64 // the snapshot ends at 20, and the append has the entries after prev up to last
@@ -46,7 +48,7 @@ func TestAppendSkipsEntriesThatTheSnapshotCovers(t *testing.T) {
 				PrevLogEntry: tt.prev, PrevLogTerm: 1, Entries: entries(tt.prev+1, tt.last, 1), LeaderCommitIndex: tt.last,
 			})
 			if got.PrevLogEntry != tt.wantPrev || len(got.Entries) != tt.wantEntries || got.LeaderCommitIndex != tt.last {
-				t.Errorf("previous entry %d, %d entries, commit index %d; want %d, %d, %d",
+				t.Errorf("skipCompacted() = previous entry %d, %d entries, commit index %d; want %d, %d, %d",
 					got.PrevLogEntry, len(got.Entries), got.LeaderCommitIndex, tt.wantPrev, tt.wantEntries, tt.last)
 			}
 			if n := len(got.Entries); n > 0 && got.Entries[n-1].Index != tt.last {
@@ -77,7 +79,7 @@ func TestSnapshotOfAppliedEntriesIsAcknowledgedWithoutInstalling(t *testing.T) {
 				// A request that is passed on to the library times out.
 				err := leader.InstallSnapshot("follower", "follower", req, &resp, bytes.NewReader([]byte("state")))
 				if got := err == nil && resp.Success; got != tt.acknowledged {
-					t.Errorf("acknowledged=%t (%v), want %t", got, err, tt.acknowledged)
+					t.Errorf("InstallSnapshot() was acknowledged: %t (error: %v), want %t", got, err, tt.acknowledged)
 				}
 			})
 		})

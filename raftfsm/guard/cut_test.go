@@ -44,7 +44,7 @@ func TestFullDiskAfterALogTruncationIsFatal(t *testing.T) {
 				t.Fatal("StoreLogs() succeeded on a full disk, want an error")
 			}
 			if got := len(g.fatal) == 1; got != c.fatal {
-				t.Errorf("the fatal errors are %v, want one: %t", g.fatal, c.fatal)
+				t.Errorf("after an append to a full disk, the fatal errors are %v; want exactly one: %t", g.fatal, c.fatal)
 			}
 		})
 	}

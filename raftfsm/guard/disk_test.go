@@ -107,7 +107,7 @@ func TestAllCallsFailAfterTheFirstWriteError(t *testing.T) {
 			raw.calls = 0
 			for name, write := range writes {
 				if err := write(g); !errors.Is(err, syncFailed) {
-					t.Errorf("%s afterwards: %v, want the first error", name, err)
+					t.Errorf("after the failed write, the call %q returned %v, want the first error", name, err)
 				}
 			}
 			if raw.calls != 0 {
@@ -178,6 +178,8 @@ func TestAPanicInTheRawStoreIsRecoveredAndReportedAsFatal(t *testing.T) {
 	}
 }
 
+// DeleteRange deletes a prefix of the log in steps of at most 5,000 entries. It deletes a suffix, a middle range or the
+// whole log in one step.
 func TestDeleteRangeSplitsOnlyAPrefixIntoChunks(t *testing.T) {
 	const last = 12500
 	for _, c := range []struct {
@@ -198,12 +200,14 @@ func TestDeleteRangeSplitsOnlyAPrefixIntoChunks(t *testing.T) {
 			g := guardStores(t, Config{Raw: raw})
 			noError(t, g.DeleteRange(c.lo, c.hi))
 			if !slices.Equal(raw.deleted, c.want) {
-				t.Errorf("deleted %v, want %v", raw.deleted, c.want)
+				t.Errorf("the raw store deleted the ranges %v, want %v", raw.deleted, c.want)
 			}
 		})
 	}
 }
 
+// DeleteRange deletes a prefix of large entries in steps of a few entries, which stay within deleteChunkBytes. It
+// deletes the small entries that follow in one step.
 func TestLargeEntriesAreDeletedInShorterChunks(t *testing.T) {
 	raw := &faultyStore{InmemStore: raft.NewInmemStore()}
 	g := guardStores(t, Config{Raw: raw})
@@ -216,7 +220,7 @@ func TestLargeEntriesAreDeletedInShorterChunks(t *testing.T) {
 	noError(t, g.StoreLogs(entries(26, 100, 1)))
 	noError(t, g.DeleteRange(25, 99))
 	if want := [][2]uint64{{1, 8}, {9, 16}, {17, 24}, {25, 99}}; !slices.Equal(raw.deleted, want) {
-		t.Errorf("deleted %v, want %v", raw.deleted, want)
+		t.Errorf("the raw store deleted the ranges %v, want %v", raw.deleted, want)
 	}
 }
 
@@ -231,7 +235,7 @@ func TestAppendsProceedDuringAChunkedDeletion(t *testing.T) {
 	}
 	noError(t, g.DeleteRange(1, 12000))
 	if last, err := g.LastIndex(); err != nil || last != 12503 {
-		t.Errorf("last index %d, %v; want 12503", last, err)
+		t.Errorf("after three appends during the deletion, LastIndex() = %d, %v; want 12503", last, err)
 	}
 }
 
@@ -241,7 +245,7 @@ func TestALogThatASnapshotReplacesIsDeletedInChunks(t *testing.T) {
 	g := guardStores(t, Config{Raw: raw})
 	noError(t, g.Boundary(9000, 2))
 	if want := [][2]uint64{{1, 5000}, {5001, 6999}, {7000, 9000}}; !slices.Equal(raw.deleted, want) {
-		t.Errorf("deleted %v, want %v", raw.deleted, want)
+		t.Errorf("the raw store deleted the ranges %v, want %v", raw.deleted, want)
 	}
 }
 
@@ -264,12 +268,12 @@ func TestASlowAppendIsReportedToObserveAndCountedAsAStall(t *testing.T) {
 		}()
 		<-time.After(3 * time.Second)
 		if got := stall.Longest(); got != 3*time.Second {
-			t.Errorf("stalled for %v, want 3s", got)
+			t.Errorf("Longest() = %v during the append, want 3s", got)
 		}
 		close(gate)
 		noError(t, <-done)
 		if took != 3*time.Second || count != 2 || bytes != 120 {
-			t.Errorf("observed %v, %d entries, %d bytes, want 3s, 2 and 120", took, count, bytes)
+			t.Errorf("Observe received %v, %d entries and %d bytes, want 3s, 2 and 120", took, count, bytes)
 		}
 		if stall.Longest() != 0 {
 			t.Errorf("Longest() = %v after the append finished, want 0", stall.Longest())
@@ -342,7 +346,8 @@ type monotonicStore struct{ *raft.InmemStore }
 
 func (monotonicStore) IsMonotonic() bool { return true }
 
-// Without the guard, reading a mapped page beyond the end of the file would crash the process with a memory fault.
+// After raft.db is truncated while it is open, GetLog fails and reports one fatal error. Without the guard, reading a
+// mapped page beyond the end of the file would crash the process with a memory fault.
 func TestTruncatingAnOpenFileIsReportedAsFatal(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
 	db, err := OpenBolt(path)
@@ -356,6 +361,6 @@ func TestTruncatingAnOpenFileIsReportedAsFatal(t *testing.T) {
 		failed = g.GetLog(i, &raft.Log{}) != nil
 	}
 	if !failed || len(g.fatal) != 1 {
-		t.Errorf("reads failed: %v, fatal: %v; want both", failed, g.fatal)
+		t.Errorf("after the truncation, a read failed: %v, with the fatal errors %v; want true and one fatal error", failed, g.fatal)
 	}
 }

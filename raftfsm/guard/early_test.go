@@ -104,6 +104,7 @@ func TestAnEarlyAppendThatCannotBeSyncedIsFatal(t *testing.T) {
 	})
 }
 
+// A call of Durable that is waiting for a sync returns errStopped when its stop channel is closed.
 func TestDurableReturnsWhenTheMemberStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, raw := newEarlyStores(t)
@@ -118,8 +119,8 @@ func TestDurableReturnsWhenTheMemberStops(t *testing.T) {
 	})
 }
 
-// Configurations, a follower's entries, and entries stored before the call of StoreEarly must be durable when the append
-// returns.
+// An early append is one that returns before its sync has finished. An append is not early if it contains a
+// configuration, if the member is a follower, or if StoreEarly has not been called. Durable then returns at once.
 func TestAppendsThatMayNotBeEarlyAreDurableOnReturn(t *testing.T) {
 	members := entries(1, 2, 1)
 	members[1].Type = raft.LogConfiguration
@@ -212,8 +213,9 @@ func TestAnIncomingAppendWaitsUntilEarlyEntriesAreDurable(t *testing.T) {
 	})
 }
 
-// An append with new entries also commits earlier ones. The transport passes that commit index to Raft first, in an empty
-// append, so that it does not wait for the disk.
+// If an incoming append has new entries and also commits earlier ones, the follower's transport first passes that
+// commit index to Raft in an empty append. The earlier entries can then be applied without waiting for the new ones to
+// reach the disk.
 func TestCommitsDoNotWaitForTheNextEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, _ := newEarlyStores(t)

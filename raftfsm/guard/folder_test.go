@@ -62,6 +62,8 @@ func reasonOf(t *testing.T, store *Store, err error) Reason {
 	return refused.Reason
 }
 
+// A reopened data directory has its stored member name, cluster and log, even if the caller of OpenStore omits the name
+// or the cluster.
 func TestADirectoryKeepsItsIdentityAndLog(t *testing.T) {
 	dir := usedDirectory(t)
 	for _, want := range []Identity{testIdentity, {Name: "a"}, {Cluster: "c1"}, {}} {
@@ -117,7 +119,7 @@ func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 		{"first meta page zeroed", change(BoltFile, func(b []byte) []byte { clear(b[:page]); return b }), testIdentity, ReasonDamaged},
 		{"second meta page zeroed", change(BoltFile, func(b []byte) []byte { clear(b[page : 2*page]); return b }), testIdentity, ReasonDamaged},
 		{"a bit of the first meta page", change(BoltFile, func(b []byte) []byte { b[pageHeaderSize+40] ^= 4; return b }), testIdentity, ReasonDamaged},
-		{"raft.db is no bolt file", change(BoltFile, func([]byte) []byte { return make([]byte, 8*page) }), testIdentity, ReasonDamaged},
+		{"raft.db is not a bolt file", change(BoltFile, func([]byte) []byte { return make([]byte, 8*page) }), testIdentity, ReasonDamaged},
 		{"journal missing", remove(JournalFile), testIdentity, ReasonDamaged},
 		{"journal of length zero", change(JournalFile, func([]byte) []byte { return nil }), testIdentity, ReasonDamaged},
 		{"journal cut short", change(JournalFile, func(b []byte) []byte { return b[:len(b)/2] }), testIdentity, ReasonDamaged},
