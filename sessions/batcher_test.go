@@ -94,7 +94,8 @@ func ownersFrom(first, n int) []znode.Owner {
 	return owners
 }
 
-// The batcher sends one request at a time, batchGap apart, with up to MaxBatch sessions and no duplicates.
+// The batcher merges concurrent calls into lease requests to the leader. It sends one request at a time, batchGap
+// apart, with up to MaxBatch sessions and no duplicates. An idle batcher sends a request immediately.
 func TestRequestsAreBatched(t *testing.T) {
 	o := &fakeLeader{latency: 10 * time.Millisecond}
 	runBatcherTest(t, o, func(t *testing.T, a *batcher[znode.Owner]) {
@@ -269,6 +270,8 @@ func TestTouchesAreBatched(t *testing.T) {
 	})
 }
 
+// Close makes Keepalive calls that are waiting for a leader fail with ErrShuttingDown, and later Lookup calls too. A
+// second Close and a Touch after Close are harmless.
 func TestCloseFailsWaitingCallers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := cluster(t, 1) // without a leader
@@ -324,7 +327,9 @@ func TestLeasesThatWereNotStarted(t *testing.T) {
 	})
 }
 
-// After a large request, the batcher delays the next one for as long as all waiting callers allow.
+// After a request with at least minBusyBatch sessions, the batcher delays the next request for as long as the waiting
+// caller allows, or until a caller arrives that allows no extra delay. After a smaller request, it waits only for
+// batchGap.
 func TestBusyBatcherWaitsForTheLeastPatientCaller(t *testing.T) {
 	const patience = 200 * time.Millisecond
 	for _, tt := range []struct {
@@ -347,7 +352,7 @@ func TestBusyBatcherWaitsForTheLeastPatientCaller(t *testing.T) {
 					time.AfterFunc(tt.hurried, func() { b.get(t.Context(), ownersFrom(2, 1)) })
 				}
 				if _, err := b.getWithin(t.Context(), ownersFrom(1, 1), patience, nil); err != nil || time.Since(start) != tt.want {
-					t.Errorf("the call took %v, want %v; error %v", time.Since(start), tt.want, err)
+					t.Errorf("getWithin() = %v after %v, want nil after %v", err, time.Since(start), tt.want)
 				}
 				if n := len(o.recorded()); n != 2 {
 					t.Errorf("%d requests were sent, want 2", n)

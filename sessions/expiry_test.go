@@ -11,7 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The session stays alive while it is renewed, and the new leader expires it once the keepalives stop.
+// A session expiry that reaches the log after its proposer has lost leadership fails with StaleTerm. The session stays
+// alive while it is renewed, and the new leader expires it once the keepalives stop.
 func TestExpiryProposedByADeposedLeaderIsRejected(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 3)
@@ -146,7 +147,9 @@ func TestExpiryIsProposedBeforeTheRenewalIsConfirmed(t *testing.T) {
 	})
 }
 
-// An expiry with an unknown outcome may be applied long after its retries were rejected, so keepalives stay blocked.
+// After a proposed expiry has had an unknown outcome, the session's keepalives fail with ErrNoLeader even if every
+// retry of the proposal is rejected, because the first attempt may still be applied. Once it is applied, a keepalive
+// reports the expiry and the retries stop.
 func TestExpiryWithAnUnknownOutcomeBlocksKeepalives(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 2)
@@ -183,7 +186,8 @@ func TestExpiryWithAnUnknownOutcomeBlocksKeepalives(t *testing.T) {
 	})
 }
 
-// A member that briefly appears to lose leadership, and resumes in the same term, still remembers its expiries in flight.
+// A member that briefly appears to lose leadership, and resumes in the same term, still remembers an expiry in flight.
+// It acknowledges no keepalive for that session, but renews another session.
 func TestALeaderThatLeadsAgainInTheSameTerm(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 2)

@@ -28,7 +28,8 @@ func (f *fake) client(m, i int, timeout time.Duration, stop <-chan struct{}) {
 	}
 }
 
-// A paused leader misses renewals. Wherever it was paused, it expires only the silent session after it resumes.
+// The leader is paused for three session timeouts, at each of several points, and misses renewals. After it resumes, it
+// expires only the session whose client sends no keepalives.
 func TestStalledLeaderDoesNotExpireActiveSessions(t *testing.T) {
 	const timeout = 4 * time.Second
 	for _, at := range []string{"", "term", "confirm", "confirmed", "propose"} {
@@ -169,7 +170,8 @@ func TestDeposedLeaderDoesNotOverstateTheRemainingTime(t *testing.T) {
 	})
 }
 
-// A partitioned leader that does not know of its successor acknowledges no renewal and proposes no expiry.
+// A partitioned leader that does not know of its successor acknowledges no renewal and proposes no expiry. The
+// successor renews one session and expires another that gets no keepalives.
 func TestAPartitionedLeaderNeitherRenewsNorExpires(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const timeout = 2 * time.Second

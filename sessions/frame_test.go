@@ -41,6 +41,8 @@ func TestFramesAreFixed(t *testing.T) {
 	}
 }
 
+// Renew, touch and lookup requests with MaxBatch sessions, and lease replies, are decoded to the values that were
+// encoded.
 func TestFramesRoundTrip(t *testing.T) {
 	keys := make([]znode.SessionKey, MaxBatch)
 	owners := make([]znode.Owner, MaxBatch)
@@ -60,6 +62,8 @@ func TestFramesRoundTrip(t *testing.T) {
 	}
 }
 
+// decodeRequest and decodeReplies return errMalformedFrame for a lease message that is truncated, has trailing bytes or
+// contains an invalid value. decodeReplies also rejects replies to another kind of request.
 func TestMalformedFramesAreRefused(t *testing.T) {
 	request := appendKeys(nil, kindRenew, []znode.SessionKey{key(1), key(2)})
 	replies := appendReplies(nil, kindRenew, sampleReplies())
@@ -103,7 +107,8 @@ func TestMalformedFramesAreRefused(t *testing.T) {
 	}
 }
 
-// An accepted request survives a round trip and has at most MaxBatch sessions.
+// decodeRequest either returns errMalformedFrame or accepts a request that survives a round trip and has at most
+// MaxBatch sessions. OnAsk fails for every input on a member that tracks no leases.
 func FuzzDecodeRequest(f *testing.F) {
 	f.Add(appendKeys(nil, kindRenew, []znode.SessionKey{key(1), key(2)}))
 	f.Add(appendKeys(nil, kindTouch, nil))

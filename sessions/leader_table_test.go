@@ -14,7 +14,8 @@ import (
 // naive is a model of the lease table that maps each session to its deadline.
 type naive map[znode.Owner]time.Duration
 
-// After any sequence of operations, takeOverdue returns exactly the sessions whose deadlines have passed.
+// After random operations on the lease table, takeOverdue returns exactly the sessions whose deadlines have passed in a
+// simple model. At the end, the table has one lease per session and a bounded number of stale deadline checks.
 func TestTableAgreesWithNaive(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 200) {
 		r := rand.New(rand.NewPCG(seed, 1))

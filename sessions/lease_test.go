@@ -23,6 +23,8 @@ func within(t testing.TB, what string, at, from time.Time, least, most time.Dura
 	}
 }
 
+// A session expires between one timeout and one timeout plus a second after it was opened, last renewed or last used in
+// a transaction. A later keepalive reports the expiry.
 func TestSessionExpiresOneTimeoutAfterItsLastActivity(t *testing.T) {
 	for _, timeout := range timeouts {
 		inVirtualTime(t, func(t *testing.T) {
@@ -67,7 +69,8 @@ func TestSessionRenewedJustInTimeStaysAlive(t *testing.T) {
 	}
 }
 
-// Lookup reports a lease's remaining time without renewing it.
+// Lookup reports a lease's remaining time without renewing it. It reports the reason for an expired session, and the
+// zero lease for an unknown one.
 func TestLookupDoesNotRenew(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 3)
@@ -89,7 +92,7 @@ func TestLookupDoesNotRenew(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Second)
-		within(t, "the expiry of a session that was looked at", f.endOf(1), begin, 4*time.Second, 5*time.Second)
+		within(t, "the expiry of a session that was only looked up", f.endOf(1), begin, 4*time.Second, 5*time.Second)
 		if got, want := look(owner), (command.Lease{Owner: owner, Reason: znode.Expired}); got != want {
 			t.Errorf("after the expiry, Lookup() = %+v, want %+v", got, want)
 		}
@@ -99,6 +102,8 @@ func TestLookupDoesNotRenew(t *testing.T) {
 	})
 }
 
+// One Keepalive call with unknown, killed, closed and live sessions returns the matching lease for each key, in order.
+// A call without keys returns no leases.
 func TestKeepaliveReportsTheStatusOfEachSession(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 3)
@@ -133,7 +138,8 @@ func TestKeepaliveReportsTheStatusOfEachSession(t *testing.T) {
 	})
 }
 
-// The session is already in the state, but Applied has not yet reported it to the tracker.
+// A keepalive succeeds promptly for a session that is already in the state, although Applied has not yet reported it to
+// the leader's lease tracker. The session then expires after its timeout.
 func TestSessionOpenedJustNowCanBeRenewed(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 1)
@@ -225,8 +231,8 @@ func TestChangesWhileTheLeaderTakesOver(t *testing.T) {
 			t.Errorf("the new leader tracks %d leases, want 2", n)
 		}
 		time.Sleep(6 * time.Second)
-		within(t, "the end of the first", f.endOf(1), resumed, 4*time.Second, 5*time.Second)
-		within(t, "the end of the third", f.endOf(3), resumed, 4*time.Second, 5*time.Second)
+		within(t, "the expiry of session 1", f.endOf(1), resumed, 4*time.Second, 5*time.Second)
+		within(t, "the expiry of session 3", f.endOf(3), resumed, 4*time.Second, 5*time.Second)
 	})
 }
 
@@ -257,6 +263,8 @@ func TestNothingIsRenewedOrExpiredWithoutALeader(t *testing.T) {
 	})
 }
 
+// Touch, on the leader or on a follower, keeps a session alive without making the leader confirm its quorum. The
+// session expires one timeout after the last Touch.
 func TestTouchRenewsWithoutAQuorumCheck(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 3)
@@ -273,7 +281,7 @@ func TestTouchRenewsWithoutAQuorumCheck(t *testing.T) {
 			t.Errorf("touches caused %d quorum checks, want 0", n)
 		}
 		time.Sleep(4 * time.Second)
-		within(t, "the end of the first", f.endOf(1), last, 2*time.Second, 3*time.Second)
-		within(t, "the end of the second", f.endOf(2), last, 2*time.Second, 3*time.Second)
+		within(t, "the expiry of session 1", f.endOf(1), last, 2*time.Second, 3*time.Second)
+		within(t, "the expiry of session 2", f.endOf(2), last, 2*time.Second, 3*time.Second)
 	})
 }

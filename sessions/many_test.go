@@ -91,7 +91,7 @@ func TestHundredThousandSessions(t *testing.T) {
 		for i := range sessions {
 			switch at := f.endOf(i); {
 			case c.silent[i].IsZero() && !at.IsZero():
-				t.Fatalf("session %d ended and was not silent", i)
+				t.Fatalf("session %d ended although its client kept renewing it", i)
 			case c.silent[i].IsZero():
 			case at.Sub(c.from[i]) < c.timeout[i] || at.Sub(c.to[i]) > c.timeout[i]+time.Second:
 				t.Fatalf("session %d of %v ended %v after its renewal, want within a second after its timeout", i, c.timeout[i], at.Sub(c.from[i]))

@@ -8,7 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// ExpiresIn counts from the moment the call returns, however long the leader's response was in transit.
+// Keepalive and Lookup on a follower with a slow link to the leader do not overstate ExpiresIn: the session is still
+// alive when that much time has passed since the call returned.
 func TestRemainingTimeExcludesTransit(t *testing.T) {
 	for _, call := range []string{"Keepalive", "Lookup"} {
 		inVirtualTime(t, func(t *testing.T) {

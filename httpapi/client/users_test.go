@@ -28,6 +28,8 @@ func newAccountServer(t *testing.T) (url string, root *client.Client) {
 	return server.URL, root
 }
 
+// An open pipeline keeps working after the token in its token file is replaced and revoked, and after its user's groups
+// change. It fails with auth_failed once the user is removed.
 func TestPipelineSurvivesATokenRotationButNotTheUsersRemoval(t *testing.T) {
 	t.Parallel()
 	ctx, file := t.Context(), filepath.Join(t.TempDir(), "token")
@@ -60,6 +62,8 @@ func TestPipelineSurvivesATokenRotationButNotTheUsersRemoval(t *testing.T) {
 	}
 }
 
+// New rejects a malformed token, a malformed or missing token file, and a token combined with a user or a token file.
+// The error does not contain the token.
 func TestInvalidTokensAreRejectedWithoutBeingShown(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	must(0, os.WriteFile(file, []byte(`{"token":"holt_hush"}`), 0o600))

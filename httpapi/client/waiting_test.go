@@ -276,6 +276,7 @@ func TestAwaitFailsQuicklyIfItStartsWithAWrongPasswordOrAStoppedMember(t *testin
 	})
 }
 
+// Await with a limit of 20 s returns no_node after exactly 20 s, although its member freezes during the wait.
 func TestAFailoverDoesNotExtendAWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newWaitRig(t, 0, "a", "b")

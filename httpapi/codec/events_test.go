@@ -11,7 +11,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A znode's data cannot inject SSE fields and survives the JSON encoding. MessageBytes never underestimates the size.
+// A change or a state is encoded as one server-sent event with a single line of JSON, even if the znode's data contains
+// line breaks or SSE field names. UTF-8 data is decoded unchanged. MessageBytes never underestimates the encoded size,
+// and valueBytes is accurate to one byte.
 func TestBlocksAreOneLineOfJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	pieces := []string{"\n", "\r", "\r\n\r\n", "data: x", "id: 1", "\x00", "\"", "\\", "\u2028", "é", "<&>", "\xff", "\x1f", "\x7f", "😀", " "}
@@ -76,6 +78,7 @@ func decodeBlock(t *testing.T, b []byte, fields string, v any) {
 	}
 }
 
+// The open, reset and session events and a comment are encoded as exactly the expected server-sent event text.
 func TestEncodingOfControlEventsAndComments(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
 		{string(AppendMark(nil, "open", 7, `n"1`)), "event: open\nid: 7\ndata: {\"zxid\":7,\"leader\":\"n\\\"1\"}\n\n"},

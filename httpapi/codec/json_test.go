@@ -13,6 +13,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// The output of AppendZnode, AppendWritten, AppendChild and AppendTreeLine decodes to the expected struct of package
+// wire, and has the same field order as encoding/json produces. The cases include special characters and binary data.
 func TestZnodeEncodersMatchTheWireTypes(t *testing.T) {
 	m := znode.NewMachine()
 	for _, c := range []struct{ path, data string }{

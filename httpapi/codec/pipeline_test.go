@@ -8,6 +8,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// The output of AppendPipelineEnd decodes to the original wire.PipelineEnd, and has the same field order as
+// encoding/json produces.
 func TestPipelineEndMatchesTheWireType(t *testing.T) {
 	for _, reason := range []string{"", wire.Cut} {
 		end := wire.PipelineEnd{Ended: true, Answered: 7, Code: wire.BadArguments, Status: 400, Detail: "a \"line\"\n", Reason: reason}
@@ -15,7 +17,8 @@ func TestPipelineEndMatchesTheWireType(t *testing.T) {
 	}
 }
 
-// The encoded line has exactly those fields of the problem that are set.
+// The line that AppendRefusal writes for a failed pipeline operation decodes to a wire.PipelineResult with the values
+// of the wire.Problem, both for a minimal problem and for one with many optional fields.
 func TestPipelineRefusalMatchesTheWireType(t *testing.T) {
 	number, failed := int64(5), 1
 	for _, p := range []wire.Problem{

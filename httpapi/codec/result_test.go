@@ -9,7 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Each kind of op has the documented fields in order, and its replay is encoded identically.
+// For eight kinds of transaction op, AppendOpResult writes a valid wire.TxnResult with the expected fields, order and
+// values. The result of a transaction that is replayed through its idempotency key is encoded identically.
 func TestOpResultsMatchTheWireType(t *testing.T) {
 	fields := map[string]string{
 		"create": "op path stat", "set": "op path stat", "check": "op path stat", "delete": "op path stat deleted",

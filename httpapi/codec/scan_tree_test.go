@@ -16,7 +16,8 @@ func treeLineOf(bytes int) string {
 		`"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}],"data":"` + strings.Repeat("x", bytes) + `","encoding":"utf8"}`
 }
 
-// ScanTreeLine agrees with wire.Decode on every line that it accepts.
+// ScanTreeLine agrees with wire.Decode on every line that it accepts, except that it omits the stat. For a stat that
+// has a type, it keeps the type and the number of children.
 func FuzzTreeLine(f *testing.F) {
 	stat := `{"path":"/a","mode":"persistent","stat":`
 	for _, line := range []string{

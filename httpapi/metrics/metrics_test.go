@@ -47,6 +47,8 @@ func scrape(t *testing.T, requests ...string) []string {
 	return strings.Split(w.Body.String(), "\n")
 }
 
+// The request metrics are labeled with the method, route pattern and status. A client's path or unknown method appears
+// in no label, and an unused route has no series.
 func TestRequestsAreCountedByRouteAndNeverByPath(t *testing.T) {
 	got := scrape(t, "PUT /v1/znodes/secret", "PUT /v1/znodes/secret", "GET /v1/znodes/secret", "GET /v1/znodes/secret/none",
 		"GET /v1/children/secret", "GET /secret", "SECRET /v1/znodes")

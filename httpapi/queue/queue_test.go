@@ -33,6 +33,7 @@ func TestParseEntryNames(t *testing.T) {
 	}
 }
 
+// Parse recovers the holder, kind and sequence number from the name of a lock queue entry that was built with Prefix.
 func TestEntryNamesRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		k := Kind{Shared: rapid.Bool().Draw(t, "shared")}

@@ -2,6 +2,8 @@ package queue
 
 import "testing"
 
+// RoleOf recognizes the znode names that the lock, election and semaphore recipes of holt, Curator and kazoo use, and
+// returns NoRole for names that only resemble them.
 func TestRoleOfClassifiesLockEntriesByName(t *testing.T) {
 	const number, hex = "0000000042", "3f2b8c1d9e7a4b6c8d0e1f2a3b4c5d6e"
 	for name, want := range map[string]Role{

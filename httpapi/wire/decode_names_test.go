@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// Decode rejects a duplicate or uppercase field name, even if it is written with an escape, and rejects a null. It
+// accepts string values that only look like such names or like null.
 func TestDecodeChecksFieldNamesButNotStringsThatResembleThem(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"a":"null","b":"B","c":["C","C",{"a":true}],"d":{},"e":[{},"E"],"f":-1E5}`: "<nil>",

@@ -56,7 +56,8 @@ func parse(t *testing.T, text string) (records []audit.Record) {
 	return records
 }
 
-// Once the destination accepts writes again, a gap record reports the number of dropped lines.
+// While writes to the audit log's destination block, Record returns immediately and drops the lines that exceed the
+// queue. Once writes continue, a gap record reports the number of dropped lines.
 func TestStuckDestinationDropsLinesWithoutBlocking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &destination{unblocked: make(chan struct{}), free: 1 << 30}
@@ -83,6 +84,8 @@ func TestStuckDestinationDropsLinesWithoutBlocking(t *testing.T) {
 	})
 }
 
+// While the audit log's destination has no space, records are dropped and one warning is logged. Once it has space, the
+// log terminates the partial line and writes a gap record with the number of dropped records.
 func TestFullDestinationRecoversAndReportsTheGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var warnings strings.Builder
@@ -122,6 +125,8 @@ func TestCloseGivesUpOnAStuckDestination(t *testing.T) {
 	})
 }
 
+// Records from eight concurrent writers are all logged, each as one JSON line and in its writer's order, even if the
+// user name contains a newline and a forged record.
 func TestConcurrentRecordsStayIntactAndOrdered(t *testing.T) {
 	d := &destination{free: 1 << 30}
 	log := audit.New(audit.Config{Destination: d, Logger: discard})
@@ -148,6 +153,8 @@ func TestConcurrentRecordsStayIntactAndOrdered(t *testing.T) {
 	}
 }
 
+// After the audit file is renamed, deleted or truncated, the next line is written to a file at the original path. If
+// that path cannot be opened, the line is appended to the renamed file.
 func TestFileFollowsRotation(t *testing.T) {
 	for name, c := range map[string]struct {
 		rotate func(path string) error

@@ -19,8 +19,9 @@ var (
 	}
 )
 
-// Encode writes the values in typedData as unquoted JSON and those in textData as strings. With Format.Text, all of them
-// are strings.
+// For a znode without a recorded type, Encode writes canonical booleans, numbers and lists, such as true, 0.25 and [],
+// as unquoted JSON. It writes other data, such as True, 010 and 1.10, as strings. With Format.Text, all values are
+// strings.
 func TestEncodeInfersOnlyExactTypes(t *testing.T) {
 	for _, data := range slices.Concat(typedData, textData) {
 		for _, text := range []bool{false, true} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// Parse returns a LimitError, after few allocations, for YAML whose nested aliases would expand exponentially.
 func TestAliasBombIsRefusedBeforeItIsExpanded(t *testing.T) {
 	for _, level := range []string{"[*a%[1]d, *a%[1]d]", "{x: *a%[1]d, y: *a%[1]d}", "{<<: [*a%[1]d, *a%[1]d]}"} {
 		text := "a0: &a0 {k: v}\n"

@@ -19,7 +19,7 @@ func planPatch(t *testing.T, m *znode.Machine, base, source string) (*Plan, erro
 		options.IsBase = isBase
 		tree, err := Parse([]byte(text), top, options)
 		if err != nil {
-			t.Fatalf("Parse(%q) = %v", text, err)
+			t.Fatalf("Parse(%q) = %v, want nil", text, err)
 		}
 		return tree
 	}
@@ -105,7 +105,8 @@ func TestPatchTouchesOnlyItsOwnKeys(t *testing.T) {
 	}
 }
 
-// If a plan only respells a value, such as 0x1F as 31, a patch from the plan's base also has one step.
+// Plan.Base returns the stored values against which a plan can later be applied as a patch. If the plan only respells a
+// value, such as 0x1F as 31, the patch from that base still has one step.
 func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 	for live, source := range map[string]string{"a: False": "a: false", "a: 0x1F": "a: 31", "a: 1_000": "a: 1000", "a: 3.0": "a: 3"} {
 		m := newMachine()
@@ -115,13 +116,13 @@ func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 		base := string(encoded)
 		json.Unmarshal(encoded, &base)
 		if patch, err := planPatch(t, m, base, source); err != nil || len(patch.Steps) != 1 {
-			t.Errorf("the patch from %q to %q does not change %q (%v)", base, source, live, err)
+			t.Errorf("the patch from %q to %q on %q is %+v, %v, want one step", base, source, live, patch, err)
 		}
 	}
 }
 
-// The plan gives é both a value and children, so a patch from its base may do the same. It must report a conflict for db,
-// which only became a scalar after the plan.
+// A patch from Plan.Base may give a key both a value and children only if the original plan did so. The patch accepts
+// é, for which the plan did, but reports a conflict for db, which became a scalar after the plan was made.
 func TestTheBaseOfAPlanMixesOnlyTheKeysThatThePlanDid(t *testing.T) {
 	m := newMachine()
 	apply(t, m, "{é: {x: 1}, db: {host: h}}")

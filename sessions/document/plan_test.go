@@ -98,7 +98,7 @@ func apply(t *testing.T, m *znode.Machine, source string) {
 		return s.New == "" && plan.source.Contains(s.Path) && plan.live[plan.source.index[s.Path]].Children > 0
 	})
 	if r.Code != znode.OK || len(again.Steps)+len(again.Raises) > 0 || again.Tag() != plan.TagAfter(r.Zxid) {
-		t.Fatalf("%q: got %v, the further steps %+v and the tag %s, want %s", source, r.Code, again.Steps, again.Tag(), plan.TagAfter(r.Zxid))
+		t.Fatalf("applying %q returned %v, and a second plan has the steps %+v and the tag %s, want ok, no steps and the tag %s", source, r.Code, again.Steps, again.Tag(), plan.TagAfter(r.Zxid))
 	}
 }
 
@@ -130,6 +130,9 @@ var planCases = []struct{ before, source, want string }{
 	{"{a: 1}", "{q/item-0000000007: x}", `{"a":1,"q":{"item-0000000007":"x"}}`},
 }
 
+// Writing a YAML or JSON document over a stored one, with options such as pruning and typed values, gives the JSON
+// listed in planCases. Each write also produces the tag that its plan predicted, and planning it again yields no
+// further changes.
 func TestApplyingAPlanGivesTheExpectedDocument(t *testing.T) {
 	for _, tt := range planCases {
 		m := newMachine()
@@ -141,8 +144,9 @@ func TestApplyingAPlanGivesTheExpectedDocument(t *testing.T) {
 	}
 }
 
-// A plan fails with BadVersion if another write has changed one of its keys or lists. An unrelated new key makes it fail
-// only with both Whole and Documents. Checks that do not fit into MaxOps are omitted.
+// The transaction of a planned document write fails with BadVersion if another write has since changed one of the
+// document's keys or lists. An unrelated new key makes it fail only if GuardOptions has both Whole and Documents.
+// Checks that do not fit into MaxOps are omitted.
 func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
 	keys := GuardOptions{Documents: true, MaxOps: 100}
 	whole := GuardOptions{Whole: true, Documents: true, MaxOps: 100}

@@ -13,6 +13,9 @@ func warningsOf(plan *Plan) []string {
 	return slices.Concat(plan.source.Warnings, plan.Warnings(func(znode.Path) string { return "" }))
 }
 
+// Planning a document write gives one warning for each kind of surprise, such as an ambiguous YAML scalar, a changed
+// type, or stored data that the write leaves in place. Unambiguous writes give none, and no warning quotes the value 77
+// that the cases use.
 func TestAPlanWarnsIfADocumentMayNotReadBackAsIntended(t *testing.T) {
 	for _, tt := range []struct{ before, source, want string }{ // want matches the only warning, or is "" if there is none
 		{"{}", "{a: False, b: [3.0, ~], c: {}, d: 'no', e: 1.2.3, f: y, g: 1e3, h: 10s, i: 80:80, 404: x}", ""},

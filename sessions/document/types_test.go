@@ -45,6 +45,8 @@ func randomMapping(rng *rand.Rand, depth int) map[string]any {
 	return mapping
 }
 
+// Random JSON documents that are written with typed values cause no warnings and are read back with the same values, as
+// JSON and as YAML. Writing back what was read changes nothing, and a patch gives the same result as a full write.
 func TestRandomJSONIsReadAsItWasWritten(t *testing.T) {
 	decode := func(text []byte) (value any) {
 		json.Unmarshal(text, &value)
@@ -78,7 +80,10 @@ func TestRandomJSONIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-func TestYAMLIsEncodedInAConventionalStyle(t *testing.T) {
+// A stored YAML document is encoded back to exactly its original text. That text has mappings and lists of mappings in
+// block style with two-space indentation, a list of scalars on one line, quotes around the keys 404 and on, and a !!str
+// tag on a string that looks like a number.
+func TestEncodeReproducesTheLayoutAndQuotingOfAYAMLDocument(t *testing.T) {
 	const file = `"404": !!str "1"
 routes:
   - host: a
@@ -90,10 +95,11 @@ routes:
 	m := newMachine()
 	apply(t, m, file)
 	if got, _ := Encode(entriesOf(m), Format{YAML: true}, MaxBytes); string(got) != file {
-		t.Errorf("got\n%swant\n%s", got, file)
+		t.Errorf("Encode() as YAML =\n%swant\n%s", got, file)
 	}
 }
 
+// The error for a malformed YAML value does not contain that value, which may be a password.
 func TestParseErrorsQuoteNoValue(t *testing.T) {
 	for _, value := range []string{"!hunter2", "*hunter2", "[*hunter2]", "@hunter2", "!a!hunter2", "!!binary hunter2", "hunter2: x", "'hunter2"} {
 		if _, err := Parse([]byte("password: "+value), top, Options{}); err == nil || strings.Contains(err.Error(), "hunter2") {

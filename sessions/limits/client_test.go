@@ -36,6 +36,8 @@ func TestRatesFollowRecentActivity(t *testing.T) {
 	})
 }
 
+// After many clients have connected and left, the Table remembers only a bounded number of them, but it keeps a client
+// that still holds a stream.
 func TestOnlyIdleClientsAreForgotten(t *testing.T) {
 	table := newTable(t, Config{})
 	open(table, "holder").Force(Streams, 1)
@@ -49,6 +51,8 @@ func TestOnlyIdleClientsAreForgotten(t *testing.T) {
 	}
 }
 
+// A client that is throttled continuously for 25 s causes three warnings, with its name escaped. Two quota rejections
+// cause one warning, and many throttled clients together cause only maxWarnings in one period.
 func TestWarningsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder

@@ -6,6 +6,7 @@ import (
 	"time"
 )
 
+// On a connection from Table.Listen whose client reads nothing, the kernel buffers at most 1 MiB of a 16 MiB write.
 func TestTheKernelAcceptsLittleOfAnUnreadResponse(t *testing.T) {
 	raw, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

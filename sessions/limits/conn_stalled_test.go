@@ -38,6 +38,8 @@ type oneConnListener struct {
 
 func (l oneConnListener) Accept() (net.Conn, error) { return l.conn, nil }
 
+// CloseStalled closes a connection whose send buffer does not drain. It keeps a connection with an empty buffer and one
+// whose buffer drains slowly.
 func TestCloseStalledSparesIdleAndSlowClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table, err := New(Config{})

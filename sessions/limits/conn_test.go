@@ -52,6 +52,8 @@ func fillConnections(table *Table, from ClientID) (all []*Conn) {
 	return all
 }
 
+// At the connection limit, a new connection evicts a long-idle connection of the client that has the most. Busy and
+// recently used connections, and those of other clients, stay open.
 func TestANewConnectionReplacesAnIdleOneOfTheHeaviestClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{MaxConnections: 64})
@@ -111,10 +113,12 @@ func TestAHeavyClientBehindAProxyCannotTakeTheHeadroom(t *testing.T) {
 		}
 	}
 	if used, limit := table.InUse(Connections), table.Limit(Connections); used != limit {
-		t.Errorf("the client has %d connections, and the limit is %d", used, limit)
+		t.Errorf("the client has %d connections, want the limit of %d", used, limit)
 	}
 }
 
+// After ten times MaxConnections attempts from many addresses, exactly MaxConnections connections are open, whether
+// they are busy or idle. None is counted after all are closed.
 func TestConnectionsNeverExceedTheConfiguredTotal(t *testing.T) {
 	const total = 64
 	for _, busy := range []bool{false, true} {
@@ -148,6 +152,8 @@ type failingListener struct {
 
 func (l failingListener) Accept() (net.Conn, error) { return nil, l.err }
 
+// An Accept that fails with EMFILE appears in the list of background failures and is gone a minute later. An Accept on
+// a closed listener is not listed.
 func TestFailedAcceptIsListedAsATemporaryFailure(t *testing.T) {
 	for err, want := range map[error]int{net.ErrClosed: 0, syscall.EMFILE: 1} {
 		synctest.Test(t, func(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// While another goroutine keeps the only CPU busy, a loop that calls Pacer.Step still yields, but at most half as often
+// as it would on an idle member.
 func TestAPacedLoopYieldsLessOftenOnABusyMember(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients, workPerTurn = 6400, 5 * time.Millisecond

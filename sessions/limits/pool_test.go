@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// One client can fill a pool to its limit, and a new client still gets a unit. The first client then cannot take back a
+// unit that it releases. Closing both clients frees all units.
 func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
 	for _, p := range []Pool{Requests, Streams, Pipelines, TreeReads, Searches, Backups, InitialStates, SmallWrites, RenewalLane, OperatorLane} {
 		table := newTable(t, Config{})
@@ -21,7 +23,7 @@ func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
 		}
 		hog.Release(p, 1)
 		if err := hog.Acquire(p, 1); !isFull(err, p) || !strings.Contains(err.Error(), `client "hog" holds`) {
-			t.Errorf("%s: the heaviest client did not have to yield the unit that the newcomer uses: %v", p, err)
+			t.Errorf("%s: Acquire() by the heaviest client after it released a unit = %v, want a full pool that names the client", p, err)
 		}
 		hog.Close()
 		newcomer.Close()
@@ -83,6 +85,7 @@ func TestAnEmptyPoolAdmitsAnOversizedRequestAndRejectsTheClientsNextOne(t *testi
 	}
 }
 
+// The Restores pool admits only one restore at a time. A second one is admitted after the first is released.
 func TestARestoreIsExclusive(t *testing.T) {
 	table := newTable(t, Config{})
 	if err := table.Acquire(Restores); err != nil || open(table, "b").TryAcquire(Restores, 1) {
@@ -147,6 +150,8 @@ func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
 	})
 }
 
+// A slow write lowers the limit on concurrent small writes far below the number that one client holds. That client is
+// then rejected and another client gets a few units, both before and after the backlog has shrunk to the new limit.
 func TestALightClientIsAdmittedAfterTheLimitOfWritesHasFallen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{})
@@ -173,6 +178,8 @@ func TestALightClientIsAdmittedAfterTheLimitOfWritesHasFallen(t *testing.T) {
 	})
 }
 
+// In the last sixteenth of MaxSessions, the pool counts as scarce. It then rejects the client with the most sessions
+// and admits a client that has few.
 func TestTheLastSessionSlotsAreReservedForLightClients(t *testing.T) {
 	table := newTable(t, Config{MaxSessions: 1600})
 	if table.Scarce(Sessions, 1499) || !table.Scarce(Sessions, 1500) || table.Scarce(Sessions, 1600) || table.Scarce(Watches, 1<<30) {
@@ -187,7 +194,9 @@ func TestTheLastSessionSlotsAreReservedForLightClients(t *testing.T) {
 	}
 }
 
-// The Table is compared with a list of holdings after each of many random operations.
+// During random acquisitions and releases, a pool's usage equals the sum of its claims and exceeds the limit by at most
+// a quarter. A request within the limit is always admitted, and one above it only if its client would hold at most half
+// as much as the heaviest client.
 func TestRandomOperationsKeepTheCountsExact(t *testing.T) {
 	const limit, clients = 400, 6
 	table, random := newTable(t, Config{MaxBytes: limit}), rand.New(rand.NewPCG(1, 2))
@@ -206,7 +215,7 @@ func TestRandomOperationsKeepTheCountsExact(t *testing.T) {
 			heaviest = max(heaviest, byClient[i%clients])
 		}
 		if got := table.InUse(Bytes); got != used || used > limit*5/4 {
-			t.Fatalf("step %d: %d units are in use, and the claims hold %d", step, got, used)
+			t.Fatalf("step %d: InUse() = %d, want the %d units that the claims hold, and at most 5/4 of the limit", step, got, used)
 		}
 		i, n := random.IntN(1+random.IntN(len(claims))), 1+random.Int64N(30)
 		switch op := random.IntN(20); {

@@ -16,6 +16,8 @@ func isGranted(k *Ticket) bool {
 	}
 }
 
+// A client that queues behind 100 requests of another client gets the second free unit. The other client's requests
+// then continue in order.
 func TestClientsTakeTurnsRegardlessOfTheirBacklog(t *testing.T) {
 	table := newTable(t, Config{})
 	hog, other := open(table, "hog"), open(table, "other")
@@ -32,10 +34,11 @@ func TestClientsTakeTurnsRegardlessOfTheirBacklog(t *testing.T) {
 	}
 	other.Close()
 	if !isGranted(backlog[1]) || table.Usage(Restores).Waiting != 98 {
-		t.Errorf("the backlog did not continue in order: %+v", table.Usage(Restores))
+		t.Errorf("after the other client left, the usage is %+v, want the second queued request granted and 98 waiting", table.Usage(Restores))
 	}
 }
 
+// Freed capacity goes to the waiting client that holds the fewest bytes, although another client queued first.
 func TestTheQueueServesTheLightestClientFirst(t *testing.T) {
 	table := newTable(t, Config{MaxBytes: 100})
 	heavy, lighter := open(table, "heavy"), open(table, "lighter")
@@ -106,6 +109,7 @@ func TestBlockWaitsForCapacityOrCancellation(t *testing.T) {
 	})
 }
 
+// Wait fails immediately if the client's queued requests already total maxQueuedBytes times the pool's limit.
 func TestTheBytesThatOneClientWaitsForAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := open(newTable(t, Config{MaxBytes: 100}), "a")

@@ -7,6 +7,9 @@ import (
 	"holt/raftfsm/acl"
 )
 
+// classify decides from their form whether a user name and password carry a password, an API token or a JWT, in either
+// field. A JWT in the password field counts as a token only if issuers are configured, and the superuser's password
+// stays a password even if it looks like a token.
 func TestACredentialIsClassifiedByItsForm(t *testing.T) {
 	token, _ := NewToken()
 	const jwt = "eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.c2ln"

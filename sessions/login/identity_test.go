@@ -12,7 +12,8 @@ import (
 
 var loopback = netip.MustParseAddr("127.0.0.1")
 
-// An identity accumulates up to MaxLogins logins. A repeated login changes nothing, and copies are independent.
+// An identity accumulates up to MaxLogins password logins, including the superuser's, and keeps the SHA-1 digests of
+// earlier ones. A repeated login changes nothing, and a login does not affect earlier copies of the identity.
 func TestLoginsAddUpToALimit(t *testing.T) {
 	a := must(New(Config{Super: acl.DigestOf("root", "secret").Name}))
 	id := Identity{Peer: loopback}

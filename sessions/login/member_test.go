@@ -17,6 +17,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// MemberProof accepts a recent signature made with a member certificate's key, and grants only that member's name. It
+// rejects a stale or malformed proof, a client certificate, another CA and another key. Without member CAs, it ignores
+// the proof.
 func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, otherCA := must(certs.NewAuthority("ca", 24*time.Hour)), must(certs.NewAuthority("other", 24*time.Hour))
@@ -42,7 +45,7 @@ func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
 		} {
 			var id Identity
 			if err := a.MemberProof(&id, proof); err == nil || id.Verified() {
-				t.Errorf("%s was accepted", name)
+				t.Errorf("MemberProof() with %s = %v, want an error and an unverified identity", name, err)
 			}
 		}
 

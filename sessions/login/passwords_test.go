@@ -27,7 +27,8 @@ func (d *loginFixture) login(addr, user, password, hash string, want verdict) {
 	}
 }
 
-// Failed logins are rate-limited by address and by user. A login that has succeeded from the same address before is exempt.
+// Failed logins are rate-limited for a while by address and by user, and a rate-limited password is not hashed. An IPv6
+// /64 network counts as one address. A login that has succeeded from the same address before is exempt.
 func TestFailedLoginsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &loginFixture{T: t, logins: newPasswordChecker()}
@@ -66,7 +67,8 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 	})
 }
 
-// The cache is bounded, and a frequent login stays in it. Changing the stored hash invalidates the old password.
+// A repeated successful login is not hashed again. The cache is bounded, but a frequent login stays in it. Changing or
+// removing the stored hash invalidates the cached password.
 func TestSuccessfulLoginsAreCached(t *testing.T) {
 	d := &loginFixture{T: t, logins: newPasswordChecker()}
 	for n := range 2*MaxKnownLogins + 1 {
@@ -116,6 +118,8 @@ func TestPasswordChecksAreBounded(t *testing.T) {
 	})
 }
 
+// The same wrong password is hashed only once, even from 20 addresses. It is accepted once the stored password changes
+// to match it.
 func TestARepeatedWrongPasswordIsHashedOnce(t *testing.T) {
 	d := &loginFixture{T: t, logins: newPasswordChecker()}
 	for n := range 20 {

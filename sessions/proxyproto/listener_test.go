@@ -117,6 +117,8 @@ func TestAHeaderIsNotReadFromOtherAddresses(t *testing.T) {
 	})
 }
 
+// A connection from a trusted proxy with a malformed or incomplete PROXY header is closed, and a warning is logged. The
+// listener still accepts the next connection.
 func TestAnInvalidHeaderClosesOnlyItsConnection(t *testing.T) {
 	withListener(t, func(f *fixture) {
 		for _, header := range []string{
@@ -135,7 +137,7 @@ func TestAnInvalidHeaderClosesOnlyItsConnection(t *testing.T) {
 		io.WriteString(f.dial(proxyHost), "ruok")
 		f.wantAccepted("10.0.0.1:0", "ruok")
 		if !strings.Contains(f.log.String(), "invalid PROXY protocol header") {
-			t.Errorf("the log has no warning: %s", &f.log)
+			t.Errorf("the log is %q, want a warning about an invalid PROXY protocol header", &f.log)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// seal encrypts a session ID differently each time, and its output does not contain the ID. unseal recovers the ID with
+// the same key, but not with another one.
 func TestASealedSessionIDCanBeUnsealedOnlyWithItsKey(t *testing.T) {
 	id := SessionID{1, 2, 3, 15: 16}
 	one, two := seal("key", id), seal("key", id)

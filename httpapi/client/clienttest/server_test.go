@@ -41,6 +41,8 @@ func TestAdvanceExpiresTTLsAndSessions(t *testing.T) {
 	advance(time.Minute, 1, 0)
 }
 
+// After Lose(1), a Put without an idempotency key returns an unknown outcome. The sync that a new client sends before
+// its first request does not use up the one lost response.
 func TestLoseDropsTheResponseToAWriteButNotToTheFirstSync(t *testing.T) {
 	server := clienttest.New()
 	defer server.Close()

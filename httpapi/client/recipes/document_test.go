@@ -11,6 +11,9 @@ import (
 	"holt/httpapi/client"
 )
 
+// Document fills a struct by converting each stored value to the type of its field, whether the document was written
+// from YAML or from a struct, and whether or not lists are stored as children. A duration without a unit causes an
+// error that names the field.
 func TestDocumentConvertsByTheTypeOfEachField(t *testing.T) {
 	type Server struct {
 		Address netip.Addr    `json:"address"`
@@ -47,6 +50,8 @@ func TestDocumentConvertsByTheTypeOfEachField(t *testing.T) {
 	}
 }
 
+// Durations that are nested in a map[string]any, directly or within a slice or a struct, are written in a form that
+// Document reads back as the same durations.
 func TestPutDocumentFormatsDurationsInUntypedValues(t *testing.T) {
 	type Pool struct{ Idle time.Duration }
 	type Config struct {
@@ -72,6 +77,8 @@ func TestLiveDocumentFailsForAMissingZnode(t *testing.T) {
 	}
 }
 
+// A document with empty mappings, a null and the numbers 0x1F and 1_000 is read into a struct. Writing that struct back
+// changes no znode. An empty mapping is read into a field of type any as an empty string.
 func TestWritingBackAStructWithEmptyMappingsChangesNothing(t *testing.T) {
 	var config struct {
 		Admins, Unset map[string]int
@@ -88,6 +95,6 @@ func TestWritingBackAStructWithEmptyMappingsChangesNothing(t *testing.T) {
 	must(t, err)
 	written, err := c.PutDocument(t.Context(), "/app", config, client.DocumentOptions{Values: client.TextValues})
 	if err != nil || len(written.Changes) > 0 || config.Other != "" {
-		t.Errorf("writing back %+v returned %+v, %v, want no changes", config, written, err)
+		t.Errorf("writing back %+v returned %+v, %v, want no changes and an empty string in Other", config, written, err)
 	}
 }

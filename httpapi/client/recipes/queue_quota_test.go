@@ -9,6 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// When a hard quota rejects further items, a worker can still take a lock below the quota's znode, and can take,
+// extend, finish and move items until the queue is empty.
 func TestAQueueAtItsHardQuotaCanBeDrained(t *testing.T) {
 	server, c := cluster(t)
 	ctx, worker := testContext(t), session(t, c)

@@ -79,6 +79,7 @@ func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 	}
 }
 
+// Done, TakeOnce and MoveTo each remove an item that has child znodes, even if it has more than one page of them.
 func TestAQueueItemWithChildrenCanStillBeRemoved(t *testing.T) {
 	for _, children := range []int{1, itemPageSize + 1} {
 		s, _, q := queueWith(t, 3)
@@ -121,6 +122,7 @@ func TestTakingAndFinishingAnItemCostsTwoRequestsDespiteDelayedItems(t *testing.
 	}
 }
 
+// With Try set, five calls of Take on an empty queue return ErrEmpty and cause at most one write in total.
 func TestPollingAnEmptyQueueWritesOnlyOnce(t *testing.T) {
 	s, _, q := queueWith(t, 0)
 	q.Try = true
@@ -308,9 +310,11 @@ func TestAClaimThatSucceedsAfterTakeWasCanceledIsReleased(t *testing.T) {
 		t.Errorf("Take() = %v, want it to be canceled", err)
 	}
 	close(returned)
-	poll(t, "the claim has come and gone", func() bool { return s.State().Tree.Get(znode.MustPath("/jobs/item-0000000000")).Cversion() == 2 })
+	poll(t, "the claim has been created and released", func() bool { return s.State().Tree.Get(znode.MustPath("/jobs/item-0000000000")).Cversion() == 2 })
 }
 
+// Backoff doubles the initial delay with each attempt, up to maxBackoff. An initial delay of zero or above maxBackoff
+// is returned unchanged.
 func TestBackoffDoublesUpToItsLimit(t *testing.T) {
 	for _, c := range []struct {
 		attempt       int

@@ -137,7 +137,8 @@ func TestMembersSurviveAnOutageAndMissNothing(t *testing.T) {
 	awaitCondition(ctx, t, members.Changed, func() bool { return len(members.List()) == 1 })
 }
 
-// The znode of an earlier session must neither block a new member nor remove it when that session ends.
+// Join takes over a name that an earlier session still holds. The znode keeps the new session's data and owner after
+// the earlier session is closed.
 func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	_, c := cluster(t)
 	ctx := testContext(t)
@@ -150,6 +151,8 @@ func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	}
 }
 
+// The copy starts empty for a missing znode, reflects later creations and deletions, and stays readable after Close.
+// Follow rejects an invalid path.
 func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
@@ -208,7 +211,8 @@ func TestValueIgnoresInvalidData(t *testing.T) {
 	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 3 })
 }
 
-// A change to the barrier's data must not release its waiters.
+// Wait blocks while the barrier is raised, even if the barrier's data changes, and returns once it is lifted or if it
+// was never raised. Raise and Lift can both be repeated.
 func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
@@ -244,8 +248,8 @@ func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	must(t, b.Lift(ctx))
 }
 
-// A round must not be affected by the znodes of the previous one, or by a fast participant that enters again while others
-// are still leaving.
+// In each of five consecutive rounds on the same path, Enter returns only after all four participants have called
+// Enter, and Leave only after all have called Leave. Leave fails without a preceding Enter.
 func TestDoubleBarrierIsReusable(t *testing.T) {
 	_, c := cluster(t)
 	ctx := testContext(t)
@@ -259,12 +263,12 @@ func TestDoubleBarrierIsReusable(t *testing.T) {
 			for i := range rounds {
 				entered[i].Add(1)
 				if err := b.Enter(ctx); err != nil || entered[i].Load() != size {
-					t.Errorf("with %d participants, Enter() = %v, want nil once all have entered", entered[i].Load(), err)
+					t.Errorf("after %d participants called it, Enter() = %v, want nil once all have entered", entered[i].Load(), err)
 					return
 				}
 				left[i].Add(1)
 				if err := b.Leave(ctx); err != nil || left[i].Load() != size {
-					t.Errorf("with %d participants, Leave() = %v, want nil once all have left", left[i].Load(), err)
+					t.Errorf("after %d participants called it, Leave() = %v, want nil once all have left", left[i].Load(), err)
 					return
 				}
 			}
@@ -302,11 +306,12 @@ func TestDeadParticipantDoesNotBlockADoubleBarrier(t *testing.T) {
 		t.Errorf("a cancelled Enter() = %v, want context.Canceled", err)
 	}
 	if page, err := c.Children(ctx, "/step", client.ChildrenQuery{Prefix: participantPrefix}); err != nil || len(page.Children) != 0 {
-		t.Errorf("a participant that gave up is still registered: %+v, %v", page, err)
+		t.Errorf("after the canceled Enter(), the participants are %+v, %v, want none", page, err)
 	}
 }
 
-// Lost responses must neither lose an item nor add it twice.
+// Six concurrent workers that use Take or TakeOnce receive each of 60 items exactly once, although some responses to
+// writes are lost.
 func TestAQueueDeliversEachItemToExactlyOneWorker(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
@@ -477,6 +482,8 @@ func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 	}
 }
 
+// If a persistent znode already has the requested name, Join and Register fail with node_exists and leave its data
+// unchanged.
 func TestJoinLeavesAPersistentZnodeAlone(t *testing.T) {
 	_, c := cluster(t)
 	ctx := testContext(t)
@@ -570,6 +577,8 @@ func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {
 	}
 }
 
+// On a member without the queue routes, a waiting Take that is canceled returns context.Canceled although the request
+// that deletes its waiter znode hangs.
 func TestCanceledWorkerDoesNotWaitForAnOutageToEnd(t *testing.T) {
 	t.Parallel()
 	server, c := cluster(t)

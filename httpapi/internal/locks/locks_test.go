@@ -106,7 +106,7 @@ func (f *fixture) release(holder string, token znode.Zxid) error {
 func (f *fixture) mustRelease(holder string) {
 	f.t.Helper()
 	if err := f.release(holder, 0); err != nil {
-		f.t.Fatalf("Release() by %s = %v", holder, err)
+		f.t.Fatalf("Release() by %s = %v, want nil", holder, err)
 	}
 }
 
@@ -123,6 +123,8 @@ func (f *fixture) expect(want ...string) {
 	}
 }
 
+// With exclusive and shared requests queued for one lock, each release ends the wait of exactly those requests that now
+// hold the lock: adjacent readers together, and a writer only after both readers ahead of it have released it.
 func TestAReleaseWakesOnlyTheWaitersThatItAdmits(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire("first writer", exclusive)
@@ -142,7 +144,8 @@ func TestAReleaseWakesOnlyTheWaitersThatItAdmits(t *testing.T) {
 	})
 }
 
-// The queue is long enough to be cached, and the names of its holders are not in the order of their arrival.
+// Forty exclusive requests get a lock in the order of their arrival, which differs from the order of their names. The
+// queue is long enough to be cached.
 func TestALongQueueIsServedInOrder(t *testing.T) {
 	run(t, func(f *fixture) {
 		const holders = 40
@@ -172,7 +175,8 @@ func TestALockWaitEndsOnEntryDeletionSessionExpiryOrTimeout(t *testing.T) {
 	})
 }
 
-// A shared lock request conflicts if its limit differs from that of the current holder.
+// A shared lock request whose limit on holders differs from that of the current holder fails with node_exists, and its
+// queue entry is deleted.
 func TestAConflictingEntryIsRejectedAndDeleted(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire("ann", shared)

@@ -18,6 +18,8 @@ func requireClaims(t *testing.T, path, required string) {
 	jwttest.WriteFile(t, path, fmt.Sprintf(`[{issuer: %q, audiences: holt, prefix: "p:", keys: keys.json, required_claims: %s}]`, jwttest.Issuer, required))
 }
 
+// A JWT is accepted only if each claim in the issuer's required_claims has, or as a list contains, one of the
+// configured values. The error does not reveal a required value.
 func TestAJWTMustMatchEveryRequiredClaim(t *testing.T) {
 	key := jwttest.NewKey("k")
 	for _, c := range []struct {

@@ -69,6 +69,8 @@ func TestInvalidIssuersFilesAreRejectedWithTheReason(t *testing.T) {
 // exampleKey is the public part of an Ed25519 key, without the closing brace.
 const exampleKey = `{"kty":"OKP","crv":"Ed25519","x":"WGZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmY"`
 
+// parseKeys skips malformed, unknown and symmetric keys, and keys that are not meant for signing JWTs. It rejects a key
+// set with more than MaxKeys keys.
 func TestOnlyPublicSigningKeysAreUsed(t *testing.T) {
 	keys, err := parseKeys([]byte("\ufeff" + `{"spiffe_sequence":1,"keys":[{"kty":"future"},7,{"kty":"oct","k":"c2VjcmV0"},` +
 		exampleKey + `,"use":"enc"},` + exampleKey + `,"use":"x509-svid"},` + exampleKey + `,"use":"jwt-svid","kid":"spiffe"}]}`))
@@ -80,6 +82,7 @@ func TestOnlyPublicSigningKeysAreUsed(t *testing.T) {
 	}
 }
 
+// parseKeys accepts a key even if its certificate fields, such as x5c, x5t and x5u, are malformed.
 func TestTheCertificatesOfAKeyAreIgnored(t *testing.T) {
 	for _, field := range []string{`"x5c":["bm90IERFUg=="]`, `"x5c":"text"`, `"x5t":"c2hvcnQ="`, `"x5t#S256":"AB:CD"`, `"x5u":":"`} {
 		if keys, err := parseKeys([]byte(`{"keys":[` + exampleKey + "," + field + `}]}`)); len(keys) != 1 {

@@ -81,6 +81,8 @@ func TestAKeyRotationIsFollowed(t *testing.T) {
 	})
 }
 
+// While an issuer does not respond, a JWT signed with a key that was never fetched gets a prompt, transient error. JWTs
+// signed with an already fetched key are accepted without waiting, and existing logins stay valid.
 func TestAnIssuerThatIsDownAffectsOnlyUnknownKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, second, issuer := jwttest.NewKey("first"), jwttest.NewKey("second"), &remoteIssuer{}
@@ -105,8 +107,8 @@ func TestAnIssuerThatIsDownAffectsOnlyUnknownKeys(t *testing.T) {
 	})
 }
 
-// During the flood, a known key is accepted at once and a retired one is rejected. A newly published key gets a transient
-// error until the next fetch.
+// A minute of logins with unknown signing keys causes only a rate-limited number of key fetches. Meanwhile, a known key
+// is accepted at once and a retired one is rejected. A newly published key gets a transient error until the next fetch.
 func TestAFloodOfUnknownKeysCausesFewFetches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const duration = time.Minute
@@ -144,6 +146,7 @@ func TestAFloodOfUnknownKeysCausesFewFetches(t *testing.T) {
 	})
 }
 
+// At most MaxKeyWaiters logins wait for the keys of an unresponsive issuer. Further logins return immediately.
 func TestTheLoginsThatWaitForKeysAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, token := (&remoteIssuer{}).newMember(t), jwttest.NewKey("k").Sign("ann", nil)

@@ -90,6 +90,8 @@ func identities(id *login.Identity) string {
 
 func encode(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
 
+// Each forged, malformed, expired or otherwise invalid JWT gets a permanent error that gives the reason without quoting
+// the JWT, and counts as one failed login. It is also rejected when it is sent as a password.
 func TestBadJWTsAreRejectedAndExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, weak := jwttest.Key{ID: "rsa", Algorithm: jose.RS256, Private: rsaKey()}, jwttest.Key{ID: "weak", Algorithm: jose.RS256}
@@ -170,6 +172,8 @@ func TestBadJWTsAreRejectedAndExplained(t *testing.T) {
 	})
 }
 
+// A JWT that names root, the members' own user or the group superusers yields only names with the issuer's prefix, and
+// no superuser or member privileges.
 func TestAJWTCannotImitateLocalNames(t *testing.T) {
 	key := jwttest.NewKey("k")
 	m := newMember(t, jwttest.WriteIssuers(t, key))
@@ -223,6 +227,8 @@ func TestEveryAsymmetricAlgorithmIsAccepted(t *testing.T) {
 	}
 }
 
+// The settings user_claim and groups_claim select the claims, which may be nested, that give a login's user and groups.
+// A JWT is rejected if its user claim is not a string, or is an email address that the issuer marks as unverified.
 func TestClaimsGiveTheUserAndTheGroups(t *testing.T) {
 	key := jwttest.NewKey("k")
 	pod := claims{"kubernetes.io": claims{"namespace": "pay", "serviceaccount": claims{"name": "billing"}}}
@@ -251,11 +257,13 @@ func TestClaimsGiveTheUserAndTheGroups(t *testing.T) {
 			got = err.Detail
 		}
 		if got != c.want {
-			t.Errorf("%s with %v: got %q, want %q", c.settings, c.claims, got, c.want)
+			t.Errorf("with the settings %q and the claims %v, the login gives %q, want %q", c.settings, c.claims, got, c.want)
 		}
 	}
 }
 
+// A JWT is accepted from 10 s before its nbf time until 10 s after its exp time, and rejected outside that period. An
+// existing login becomes invalid at the end of the period.
 func TestAJWTIsValidWithinTheClockTolerance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, now := jwttest.NewKey("k"), time.Now().Unix()
@@ -275,6 +283,8 @@ func TestAJWTIsValidWithinTheClockTolerance(t *testing.T) {
 	})
 }
 
+// A JWT that is sent in the password or the user field logs in as the JWT's own user, regardless of the user name that
+// is sent with it.
 func TestTheUserNameBesideAJWTIsIgnored(t *testing.T) {
 	key := jwttest.NewKey("k")
 	m, token := newMember(t, jwttest.WriteIssuers(t, key)), key.Sign("ann", nil)
@@ -329,6 +339,8 @@ func (v *countingVerifier) Verify(ctx context.Context, token string) (*login.JWT
 	return v.JWTVerifier.Verify(ctx, token)
 }
 
+// An expired JWT in a ZooKeeper digest login is skipped without an error and without calling the verifier. A JWT that
+// expired within the clock tolerance still logs in.
 func TestAResentExpiredJWTCostsNoSignatureCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, now := jwttest.NewKey("k"), time.Now().Unix()
@@ -337,11 +349,11 @@ func TestAResentExpiredJWTCostsNoSignatureCheck(t *testing.T) {
 		var id login.Identity
 		err := a.ZooKeeperDigest(t.Context(), &id, "jwt:"+key.Sign("ann", claims{"exp": now - 11}), netip.Addr{})
 		if err != nil || verifier.calls != 0 || !id.HasOnlyExpiredJWTs() {
-			t.Errorf("an expired JWT: got %v and the identities %q after %d checks, want none of them", err, identities(&id), verifier.calls)
+			t.Errorf("with an expired JWT, ZooKeeperDigest() = %v with the identities %q after %d checks, want no error, identity or check", err, identities(&id), verifier.calls)
 		}
 		err = a.ZooKeeperDigest(t.Context(), &id, "jwt:"+key.Sign("ann", claims{"exp": now - 10}), netip.Addr{})
 		if err != nil || !id.Verified() {
-			t.Errorf("a JWT within the clock tolerance: got %v and the identities %q, want a login", err, identities(&id))
+			t.Errorf("with a JWT within the clock tolerance, ZooKeeperDigest() = %v with the identities %q, want a login", err, identities(&id))
 		}
 	})
 }

@@ -60,6 +60,8 @@ func TestDigestLoginProvesTheUserName(t *testing.T) {
 	}
 }
 
+// A DIGEST-MD5 response with wrong credentials, or one that is replayed, malformed or truncated, is rejected. A
+// rejection ends the exchange, so a correct response after it fails too.
 func TestBadDigestExchangesAreRejected(t *testing.T) {
 	s := newRealm(t).server
 	correct := func(challenge []byte) []byte { return digestAnswer(challenge, "kafka", "hunter2", nil) }

@@ -84,7 +84,8 @@ func TestQuotedPasswordsKeepTheirCharacters(t *testing.T) {
 	}
 }
 
-// An error that concerns one line names that line.
+// loadSecrets rejects an invalid JAAS file, or one that names an unusable keytab, with an error that gives the reason
+// and contains no password. An error that concerns one line names that line.
 func TestErrorsInAJAASFileAreExplainedWithoutRevealingPasswords(t *testing.T) {
 	dir := t.TempDir()
 	keys := newKeytab(serviceName, 1, etypeID.AES256_CTS_HMAC_SHA1_96)

@@ -293,6 +293,8 @@ func TestReorderedKerberosTokensAreRejected(t *testing.T) {
 	wantRejection(t, "ticket in a DIGEST-MD5 exchange", e, c.firstToken(), "DIGEST-MD5 response is invalid")
 }
 
+// A member rejects an authenticator that it has seen before, even if the service name is spelled differently. At
+// another member, a replayed exchange with mutual authentication fails at its last token.
 func TestReplayedKerberosExchangesAreRejected(t *testing.T) {
 	s, c := newRealm(t).server, newKafkaClient().mutual()
 	first, e := c.firstToken(), s.Begin()
