@@ -41,22 +41,36 @@ func formatDigest(r digestResponse) []byte {
 	return []byte(strings.Join(directives, ","))
 }
 
+// A correct DIGEST-MD5 response gives a valid login under exactly the name in its username directive, even if it asks to
+// act as another user or was hashed in ISO 8859-1. The server's rspauth hash proves that it knows the password too. One
+// user's password does not log in another user.
 func TestDigestLoginProvesTheUserName(t *testing.T) {
 	s := newRealm(t).server
 	for _, tt := range []struct {
-		user, password string
+		user, password string // as the client hashes them
 		changes        digestResponse
+		wantName       string
 	}{
-		{"kafka", "hunter2", nil},
-		{"kafka", "hunter2", digestResponse{"authzid": "admin"}},
-		{"zoë", "pä\"ss", nil},
-		{"zo\xeb", "p\xe4\"ss", digestResponse{"username": "zoë"}}, // Java hashes ISO 8859-1.
+		{"kafka", "hunter2", nil, "kafka"},
+		{"kafka", "hunter2", digestResponse{"authzid": "admin"}, "kafka"},
+		{"zoë", "pä\"ss", nil, "zoë"},
+		{"zo\xeb", "p\xe4\"ss", digestResponse{"username": "zoë"}, "zoë"}, // Java hashes ISO 8859-1.
 	} {
 		e := s.Begin()
-		step, err := e.Step(digestAnswer(must(e.Step(nil)).Token, tt.user, tt.password, tt.changes))
-		if err != nil || step.Valid == nil || step.Name[:2] != tt.user[:2] || !strings.HasPrefix(string(step.Token), "rspauth=") {
-			t.Errorf("the login of %+q gives %+v, %v, want a valid login as that user with an rspauth token", tt, step, err)
+		response := digestAnswer(must(e.Step(nil)).Token, tt.user, tt.password, tt.changes)
+		step, err := e.Step(response)
+		if valid := step.Valid != nil && step.Valid(); err != nil || !valid || step.Name != tt.wantName {
+			t.Errorf("Step(%q) = %v with the name %q and valid = %t, want a valid login as %q", response, err, step.Name, valid, tt.wantName)
 		}
+		secret := md5.Sum([]byte(tt.user + ":" + digestRealm + ":" + tt.password))
+		if want := "rspauth=" + must(parseDigestResponse(response)).hash(secret, ""); string(step.Token) != want {
+			t.Errorf("Step(%q) returned the token %q, want %q", response, step.Token, want)
+		}
+	}
+	for _, hashedUser := range []string{"kafka", "zoë"} {
+		e := s.Begin()
+		response := digestAnswer(must(e.Step(nil)).Token, hashedUser, "hunter2", digestResponse{"username": "zoë"})
+		wantRejection(t, "zoë with kafka's password, hashed as "+hashedUser, e, response, "wrong password")
 	}
 }
 
