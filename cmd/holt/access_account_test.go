@@ -44,7 +44,7 @@ func accountServer(t *testing.T, changes ...func(*login.Config)) (*apitest.Node,
 }
 
 // user add and user passwd never take the caller's login password as the new password. With --users-file, user add
-// warns about the superuser's name, and user passwd and user rm report a missing user.
+// warns if the new user has the name in HOLT_SUPER, and user passwd and user rm report a missing user.
 func TestUserSubcommandsDistinguishTheNewPasswordFromTheLogin(t *testing.T) {
 	_, file := accountServer(t)
 	root := file("root")
@@ -78,8 +78,9 @@ func TestUserSubcommandsDistinguishTheNewPasswordFromTheLogin(t *testing.T) {
 	mustExit(t, cli.ExitNotFound, "", "user", "rm", "root", "--users-file", list)
 }
 
-// The test creates and lists an account and its token, logs in with the token, revokes it and removes the account.
-// Invalid arguments are usage errors, and a token passed in place of its ID is not repeated in the error.
+// The user and token subcommands create, list and remove an account and its token. --token-file overrides the login in
+// the environment, and a revoked token is refused. Invalid arguments are usage errors, and a token passed to token
+// revoke in place of its ID is not repeated in the error.
 func TestUserAndTokenSubcommands(t *testing.T) {
 	node, file := accountServer(t)
 	t.Setenv("HOLT_USER", "root")

@@ -9,9 +9,10 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// acl set accepts the format that acl get prints, and auth stands for the user given with --user. The subcommands get,
-// export, import and diff respect the resulting ACLs. The login can also come from the environment. A malformed ACL or
-// an incomplete login is a usage error.
+// acl set accepts the format that acl get prints, and auth stands for the user given with --user. A caller without read
+// permission is refused by get and diff, and gets a partial export. export and import carry ACLs, diff compares them,
+// and --no-acls omits them. The login can also come from the environment. A malformed ACL or an incomplete login is a
+// usage error.
 func TestACLsOnTheCommandLine(t *testing.T) {
 	serve(t)
 	file := filepath.Join(t.TempDir(), "password")

@@ -52,7 +52,7 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 		t.Errorf("the dry run printed\n%s\nand the real one\n%s\nwant the same five steps", plan, out)
 	}
 	if out, _ := mustExit(t, cli.ExitDone, "", "access", "export"); out != teamAccessFile {
-		t.Errorf("the export is\n%s\nwant the file", out)
+		t.Errorf("access export printed\n%s\nwant the applied file\n%s", out, teamAccessFile)
 	}
 	wantNoWrite(cli.ExitDone, teamAccessFile, "--dry-run", "--prune")
 
@@ -63,7 +63,7 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 	for _, format := range []string{"--json=false", "--json"} {
 		exported, _ := mustExit(t, cli.ExitDone, "", "access", "export", format)
 		if strings.Contains(exported, digest) || !strings.Contains(exported, "digest:old:x:r") {
-			t.Errorf("the export must have the entry without its hash:\n%s", exported)
+			t.Errorf("access export %s printed\n%s\nwant the digest entry without its hash", format, exported)
 		}
 		wantNoWrite(cli.ExitDone, exported, "--prune")
 	}

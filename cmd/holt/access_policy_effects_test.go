@@ -73,7 +73,7 @@ func TestPolicyChangesWarnAboutTheirEffects(t *testing.T) {
 			for _, command := range append(tt.setup, tt.command) {
 				var exit int
 				if exit, _, stderr = holt(t.Context(), "", strings.Fields(command)...); exit != 0 {
-					t.Fatalf("holt %s exited with status %d: %s", command, exit, stderr)
+					t.Fatalf("holt %s exited with status %d, want 0: %s", command, exit, stderr)
 				}
 			}
 			var want strings.Builder
@@ -87,12 +87,14 @@ func TestPolicyChangesWarnAboutTheirEffects(t *testing.T) {
 	}
 }
 
+// policy rm warns that access may have widened if the subtree now falls under an ancestor's policy that the caller may
+// not read.
 func TestRemovingAPolicyWarnsIfTheOneAboveIsUnreadable(t *testing.T) {
 	_, file := accountServer(t)
 	root := []string{"--user", "root", "--password-file", file("root")}
 	for _, command := range []string{"policy set / group:ops:r", "policy set /teams world:anyone:ra"} {
 		if exit, _, stderr := holt(t.Context(), "", append(strings.Fields(command), root...)...); exit != 0 {
-			t.Fatalf("holt %s exited with status %d: %s", command, exit, stderr)
+			t.Fatalf("holt %s exited with status %d, want 0: %s", command, exit, stderr)
 		}
 	}
 	const want = "warning: /teams now falls under a policy above it, which may grant more access and could not be read"

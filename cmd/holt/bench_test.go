@@ -31,7 +31,8 @@ func runBench(t *testing.T, args string, idle *regexp.Regexp) (out string) {
 	}
 }
 
-// bench prints a row for each workload and number of clients, with a reference measurement, and deletes its znodes.
+// holt bench prints a row for each workload and number of clients, as a table or as JSON, and deletes its znodes. Each
+// row includes a reference measurement of bare HTTP or fdatasync.
 func TestBenchPrintsResultsAndCleansUp(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
@@ -54,7 +55,7 @@ func TestBenchPrintsResultsAndCleansUp(t *testing.T) {
 	out = runBench(t, "--json --work write,read --clients 2", regexp.MustCompile(`"ops_per_second": ?0[,}]`))
 	var r bench.Report
 	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Rows) != 2 {
-		t.Fatalf("want a JSON report with two rows, got the error %v for:\n%s", err, out)
+		t.Fatalf("holt bench --json printed\n%s\n(decoding: %v), want a report with two rows", out, err)
 	}
 	w := r.Rows[0]
 	if w.Work != bench.Write || w.Ops == 0 || w.PerSecond <= 0 || w.P50 <= 0 || w.P99 < w.P50 || w.Errors != 0 ||
@@ -67,7 +68,7 @@ func TestBenchRejectsInvalidFlags(t *testing.T) {
 	for _, args := range []string{"--clients 0", "--clients x", "--size -1", "--keys 0", "--mix 101", "--duration 0s", "--work nothing",
 		"--endpoints ftp://127.0.0.1:1", "--clients 1,5000", "--duration 1h"} {
 		if exit, _, err := holt(t.Context(), "", append([]string{"bench"}, strings.Fields(args)...)...); exit != cli.ExitUsage {
-			t.Errorf("%s: exit status %d, stderr %q; want a usage error", args, exit, err)
+			t.Errorf("holt bench %s: exit status %d, stderr %q; want a usage error", args, exit, err)
 		}
 	}
 }
@@ -83,6 +84,7 @@ func TestInterruptedBenchDeletesItsZnodes(t *testing.T) {
 	})
 	exit, _, err := holt(ctx, "", "bench", "--work=read", "--clients=2", "--duration=1m", "--keys=300")
 	if exit == cli.ExitDone || s.State().Tree.Len() != 4 || len(s.Requests()) < 4 {
-		t.Errorf("exit status %d, stderr %q, %d znodes are left, %d requests; want a failure, 4 znodes and at least 4 requests", exit, err, s.State().Tree.Len(), len(s.Requests()))
+		t.Errorf("the interrupted bench: exit status %d, stderr %q, %d znodes are left, %d requests; want a failure, 4 znodes and at least 4 requests",
+			exit, err, s.State().Tree.Len(), len(s.Requests()))
 	}
 }

@@ -65,6 +65,6 @@ func TestHealthTimesOutOnASilentMember(t *testing.T) {
 	defer l.Close()
 	exit, _, output := holt(t.Context(), "", "health", "http://"+l.Addr().String())
 	if exit != 1 || !strings.Contains(output, "no response from http://"+l.Addr().String()+"/readyz within 3s") {
-		t.Errorf("exit status %d, stderr %s; want 1 and a timeout after 3s", exit, output)
+		t.Errorf("holt health: exit status %d, stderr %s; want 1 and a timeout after 3s", exit, output)
 	}
 }

@@ -102,8 +102,9 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	}
 }
 
-// Each failure has the right exit status, and a bad file or flag gives a one-line message and changes nothing. A
-// restore skips an unreachable member, but reports an unknown outcome once a member may have applied it.
+// For a truncated or missing file, an invalid flag or an unreachable server, the snapshot subcommands print one line,
+// exit with the matching status and change nothing. A restore skips an unreachable member, but reports an unknown
+// outcome once a member may have applied it.
 func TestSnapshotSubcommandsReportFailures(t *testing.T) {
 	tier.Slow(t)
 	s, file := saveBackup(t)
@@ -177,7 +178,7 @@ func TestARestoreInterruptedBeforeItsUploadChangesNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if exit, _, stderr := holt(ctx, "x", "snapshot", "restore", "-", "--replace"); exit == cli.ExitDone || exit == cli.ExitUnknown {
-		t.Errorf("exit status %d, stderr %q; want a definite failure", exit, stderr)
+		t.Errorf("the interrupted restore exited with status %d and printed %q, want a definite failure", exit, stderr)
 	}
 	if s.State().Zxid != before {
 		t.Errorf("after the interrupted restore, the zxid is %d, want it unchanged at %d", s.State().Zxid, before)
@@ -209,11 +210,13 @@ func TestABackupWhoseNameEndsInAgeIsNeverPlaintext(t *testing.T) {
 		file := filepath.Join(t.TempDir(), tt.name)
 		mustExit(t, tt.exit, "", append([]string{"snapshot", "save", file}, tt.flags...)...)
 		if content, _ := os.ReadFile(file); string(content[:min(len(content), 4)]) != tt.prefix {
-			t.Errorf("%+v: the file starts with %.10q, want the prefix of the test case", tt, content)
+			t.Errorf("%+v: the saved file starts with %.10q, want %q", tt, content, tt.prefix)
 		}
 	}
 }
 
+// snapshot save refuses to write a backup to a terminal, even with --force, and sends no request. It does request the
+// backup if the output goes to a file or /dev/null.
 func TestSnapshotSaveRefusesATerminal(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -304,7 +307,8 @@ func TestInspectKeepsTheColumnsThatScriptsRead(t *testing.T) {
 	}
 }
 
-// The size that snapshot inspect reports for a znode equals the amount by which its creation increased LiveBytes.
+// The size that snapshot inspect reports for a znode equals the amount by which its creation increased LiveBytes, which
+// is the figure that the size limit of the tree applies to.
 func TestInspectMeasuresAsTheSizeLimitDoes(t *testing.T) {
 	s := serve(t)
 	session, _ := mustExit(t, cli.ExitDone, "", "session", "open")

@@ -212,6 +212,8 @@ func TestLsListsChildrenInEachFormat(t *testing.T) {
 	})
 }
 
+// holt find prints the znodes whose path, name or data contains the search text, ignoring case. --in and --limit narrow
+// the search, and a missing start znode or an invalid flag is an error.
 func TestFindPrintsMatchingPaths(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "find X", out: "/app/x\n"},
@@ -229,6 +231,8 @@ func TestFindPrintsMatchingPaths(t *testing.T) {
 	})
 }
 
+// holt stat, holt cluster and holt version print their fields as text, and the first two also as JSON. holt stat
+// reports a missing znode or an invalid path.
 func TestStatClusterAndVersionPrintTheirFields(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "stat /app", out: "path +/app\nmode +persistent\nttl +none\ntag +\"0.1\"\nversion +0\n(.*\n)*mtime +" + earlyTimestamp + "\n(.*\n)*num_children +2\n"},
@@ -368,7 +372,7 @@ func TestAFailedWriteToStandardOutputIsAnError(t *testing.T) {
 	serve(t)
 	var e bytes.Buffer
 	if exit := execute(t.Context(), &commands{}, []string{"get", "/app"}, &cli.Console{Out: failingWriter{}, Err: &e}); exit != cli.ExitFailed {
-		t.Errorf("exit status %d, stderr %q; want 1", exit, e.String())
+		t.Errorf("holt get with a failing standard output: exit status %d, stderr %q; want 1", exit, e.String())
 	}
 }
 

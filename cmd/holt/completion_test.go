@@ -56,7 +56,7 @@ func TestBashGetsTheEndOfAWord(t *testing.T) {
 	}
 }
 
-// Completion offers at most maxCompleted znodes, and adds an entry to show that the list is incomplete.
+// Shell completion offers at most maxCompleted znodes, and adds an entry to show that the list is incomplete.
 func TestACompletionIsBounded(t *testing.T) {
 	s := serve(t)
 	for i := range maxCompleted + 1 {

@@ -22,7 +22,8 @@ func proxyErrorPage(status int, server string) http.HandlerFunc {
 	}
 }
 
-// If a proxy responds in place of a member, the error names it, and advises a retry only if one could succeed.
+// If a proxy responds with an HTML page in place of a member, the error quotes the proxy's Server header. It advises a
+// retry for status 502, and connecting to a member directly for the statuses that a retry would not change.
 func TestErrorsNameTheProxyThatResponded(t *testing.T) {
 	s := serve(t)
 	export := `{"path":"/new","mode":"persistent","data":"x"}`

@@ -9,8 +9,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// If a member accepts connections but never responds, the streaming subcommands report that as get does. They must not
-// mistake their timeout for an interrupt.
+// If a member accepts connections but never responds, get, export, diff and snapshot save fail with "no response". They
+// must not mistake their timeout for an interrupt.
 func TestASilentMemberIsReportedAsNotResponding(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0") // The kernel accepts the connections, which are never read.
 	if err != nil {

@@ -29,8 +29,8 @@ func refuseForAMinute(w http.ResponseWriter) {
 	_, _ = io.WriteString(w, `{"status":503,"code":"no_leader","retryable":true}`)
 }
 
-// With HOLT_SYNC=required, get --wait retries until a sync succeeds. With --consistency linearizable, it exits with
-// status 6 when the read is refused.
+// With HOLT_SYNC=required, get --wait retries refused sync requests until one succeeds. With --consistency
+// linearizable, it exits with status 6 when the read itself is refused.
 func TestGetWaitOutlastsAFailedSync(t *testing.T) {
 	for flags, want := range map[string]int{"": 0, "--json": 0, "--document": 0, "--consistency linearizable": cli.ExitUnreachable} {
 		t.Run(flags, func(t *testing.T) {
@@ -113,8 +113,8 @@ func TestCommandsWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// A program that holt runs gets HOLT_ENDPOINTS with the working member first. Under lock, elect, once and the queue
-// subcommands, it also gets HOLT_SYNC=required.
+// A program that holt runs gets HOLT_ENDPOINTS with the working member first. It also gets HOLT_SYNC=required under
+// lock, elect, once and the queue subcommands, but not under register, barrier or watch.
 func TestProgramsInheritTheMemberAndTheNeedForASync(t *testing.T) {
 	const report = `echo "<$HOLT_SYNC $HOLT_ENDPOINTS>"`
 	s := serve(t)

@@ -14,8 +14,8 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-// A flag and a variable give the same value, even with white space or a byte order mark around it. Invalid text is
-// rejected.
+// A flag of holt serve and its environment variable parse the same text to the same value, ignoring surrounding white
+// space, a byte order mark and leading zeros. A flag with invalid text is rejected with an error that names the flag.
 func TestFlagsAndVariablesAreNormalizedAlike(t *testing.T) {
 	for _, c := range []struct {
 		flag, text string

@@ -81,7 +81,7 @@ func TestEverySubcommandHasAHelpGroupAndListsOnlyKnownExitStatuses(t *testing.T)
 		for ; node.Parent != nil; node = node.Parent {
 			for status := range strings.FieldsFuncSeq(node.Tag.Get("exits"), func(r rune) bool { return r == ',' }) {
 				if !slices.ContainsFunc(cli.ExitStatuses, func(s cli.ExitStatus) bool { return strconv.Itoa(s.Status) == status }) {
-					t.Errorf("%s lists the exit status %q, which is not in exitStatuses", node.Path(), status)
+					t.Errorf("%s lists the exit status %q, which is not in cli.ExitStatuses", node.Path(), status)
 				}
 			}
 		}

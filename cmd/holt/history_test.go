@@ -148,7 +148,7 @@ func TestAdviceForATooLargeRevertRestoresTheSubtree(t *testing.T) {
 			}
 			mustExit(t, cli.ExitDone, export, "import", "/app", "--replace", timeout)
 			if got := values(); !maps.Equal(got, want) {
-				t.Errorf("the %d znodes differ from the %d at zxid %s", len(got), len(want), zxid)
+				t.Errorf("after following the advice, the %d znodes differ from the %d at zxid %s, want the same paths and data", len(got), len(want), zxid)
 			}
 		})
 	}

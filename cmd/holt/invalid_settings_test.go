@@ -139,7 +139,8 @@ func invalidSettings() map[string][]invalidSetting {
 	}
 }
 
-// For each invalid value, holt serve exits with status 2 and one line that names the variable, before it creates any file.
+// For each invalid value, holt serve exits with status 2 and one line that names the variable and reveals no secret,
+// and leaves no file. The test also requires an invalid value for every field of member.Config.
 func TestServeRejectsEachInvalidSettingByName(t *testing.T) {
 	tier.Slow(t)
 	all := invalidSettings()
@@ -192,7 +193,7 @@ func expectServeRejects(t *testing.T, variable string, n invalidSetting) {
 	case !strings.Contains(message, variable) || !strings.Contains(message, n.alsoWant) || strings.Contains(message, "\n") || len(message) > 600:
 		t.Errorf("%s=%q: want one short line with the variable's name%s, got: %s", variable, n.value, " "+n.alsoWant, message)
 	case strings.Contains(message, leakMark):
-		t.Errorf("%s=%q: the secret is shown: %s", variable, n.value, message)
+		t.Errorf("%s=%q: the error reveals the secret: %s", variable, n.value, message)
 	}
 	if entries, err := os.ReadDir(cmd.Dir); err != nil || len(entries) > 0 {
 		t.Errorf("%s=%q: holt serve left the files %v (%v), want none", variable, n.value, entries, err)

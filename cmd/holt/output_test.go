@@ -219,7 +219,8 @@ func TestArgumentsAreBytes(t *testing.T) {
 	})
 }
 
-// A background process that --exec started can still write to standard output after the subcommand has returned.
+// A background process that the command of holt watch --exec started can still write to standard output after holt
+// watch has returned.
 func TestABackgroundProcessOfExecKeepsItsOutput(t *testing.T) {
 	tier.Slow(t)
 	serve(t)

@@ -32,6 +32,7 @@ func TestSubcommandsThatWindowsLacksNameWSLAndDocker(t *testing.T) {
 	}
 }
 
+// Git Bash rewrites an argument such as /app to C:/Git/app. The error for such a path suggests MSYS_NO_PATHCONV=1.
 func TestPathThatGitBashHasRewrittenGetsAHint(t *testing.T) {
 	serve(t)
 	for _, line := range []string{"get C:/Git/app", "ls C:/Git/", "diff C:/Git/a C:/Git/b"} {

@@ -34,7 +34,7 @@ func startSubcommand(t *testing.T, s *clienttest.Server, nohup bool, args ...str
 func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 	tier.Slow(t)
 	const command = `trap "echo ended; exit" TERM; sleep 60 & echo "begun $HOLT_DATA"; wait`
-	t.Run("ends the session of an ephemeral", func(t *testing.T) {
+	t.Run("closes the session of an ephemeral znode", func(t *testing.T) {
 		s := serve(t)
 		p := startSubcommand(t, s, false, "create", "/lock", "me", "--ephemeral", "--session-timeout", "10m")
 		p.Await("(/lock)\n")
@@ -43,7 +43,7 @@ func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 			t.Errorf("exit status %d, signal %v, data %q; want 0 and /lock deleted", code, sig, dataAt(s, "/lock"))
 		}
 	})
-	t.Run("ends the command of a watch", func(t *testing.T) {
+	t.Run("stops the command of a watch", func(t *testing.T) {
 		s := serve(t)
 		p := startSubcommand(t, s, false, "watch", "/app", "--since", "3", "--data", "--exec", command)
 		put(s, "/app", "two")

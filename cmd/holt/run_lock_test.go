@@ -23,8 +23,9 @@ func countChildren(s *clienttest.Server, lock string) int {
 	return int(n.NumChildren())
 }
 
-// lock, elect and register exit with their program's status. If it did not run, they use 125 to 127, as env and timeout
-// do, or the status given with --conflict-exit-code.
+// lock, elect and register exit with their program's status. If the program did not run, holt lock exits with 125 to
+// 127, as env and timeout do, or with the status of --conflict-exit-code if the lock was taken. No run leaves an entry
+// in the lock queue.
 func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 	s := serve(t)
 	file := filepath.Join(t.TempDir(), "file")

@@ -68,8 +68,8 @@ func TestOnceDoesNotCountAJobThatCannotStartAsARun(t *testing.T) {
 	}
 }
 
-// If CRON_TZ differs from the local time zone, a skipped call suggests adding it to --schedule. A call that runs the
-// job prints no warning.
+// If the variable CRON_TZ differs from the local time zone, a call of holt once that skips the job suggests adding that
+// zone to --schedule. A call that runs the job prints no warning.
 func TestOnceWarnsOfTheCrontabsZoneWhenItSkips(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

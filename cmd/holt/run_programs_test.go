@@ -111,8 +111,8 @@ func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
 	}
 }
 
-// The program handles a signal only after its current child has exited, as shells and make do. It therefore exits only
-// if the child receives the signal too.
+// holt lock forwards SIGTERM, SIGHUP and, on Linux, SIGINT to the child of its program as well. The program handles a
+// signal only after that child has exited, as shells and make do, so it would otherwise never exit.
 func TestLockForwardsSignalsToTheChildThatItsProgramWaitsFor(t *testing.T) {
 	t.Parallel()
 	parents := map[syscall.Signal]string{syscall.SIGTERM: "sh", syscall.SIGHUP: "bash"}
@@ -131,8 +131,8 @@ func TestLockForwardsSignalsToTheChildThatItsProgramWaitsFor(t *testing.T) {
 	}
 }
 
-// A background process survives a successful program under --keep-background. Otherwise, holt stops it and names it in
-// a warning.
+// With --keep-background, a background process survives the release of the lock if the program succeeded. Without the
+// flag, or if the program failed, holt stops that process before the release and names it in a warning.
 func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -159,7 +159,7 @@ func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 			status, _ := p.Exit()
 			warning := regexp.MustCompile(`stopping .*(\(` + pid + `\)|process group)`)
 			if named := warning.MatchString(p.Output()); status != test.status || named == test.kept {
-				t.Errorf("exit status %d, warning %t, want %d, %t", status, named, test.status, !test.kept)
+				t.Errorf("exit status %d, process named in a warning: %t; want %d and %t", status, named, test.status, !test.kept)
 			}
 			if test.kept {
 				e.write("released", "")
@@ -291,7 +291,7 @@ func TestHandledCtrlCKeepsTheProgramsStatus(t *testing.T) {
 	term.Await("started")
 	term.Type("\x03")
 	if status := term.Await(`status (\d+)\s`); status != "0" {
-		t.Errorf("got status %s, want 0", status)
+		t.Errorf("after Ctrl-C, holt lock exited with status %s, want 0", status)
 	}
 }
 

@@ -62,6 +62,8 @@ func TestQueueTakeWithoutACommandPrintsAndRemovesTheItem(t *testing.T) {
 	}
 }
 
+// queue take passes the item's data and path to its command, exits with the command's status, and removes the item only
+// if that status is 0. If the queue is empty, it exits with status 125 without running the command.
 func TestQueueTakeRemovesTheItemOnlyIfItsCommandSucceeds(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/jobs"), "", znode.Persistent))
@@ -164,7 +166,7 @@ func TestFailingItemIsHeldBackAndThenDeadLettered(t *testing.T) {
 		t.Helper()
 		const hold = "/jobs/item-0000000000/taken"
 		if _, out := e.run("holt get --json " + hold); !strings.Contains(out, `"ttl_ms":`+wantTTL+"}") {
-			t.Fatalf("want a backoff of %s ms: %s", wantTTL, out)
+			t.Fatalf("after the failure, the claim on the item is %s, want a TTL of %s ms", out, wantTTL)
 		}
 		e.server.Apply(znode.DeleteOp(znode.MustPath(hold)))
 	}
@@ -197,7 +199,8 @@ func TestItemThatKillsItsWorkerIsDeadLettered(t *testing.T) {
 	}
 }
 
-// A dead letter is no more readable than the item was, even if the worker cannot copy the ACL.
+// When queue take moves an item that only bob may read to the dead-letter queue, bob can still read it and an anonymous
+// caller cannot. This holds even if bob's permissions are too limited to copy the item's ACL.
 func TestDeadLetterStaysProtected(t *testing.T) {
 	t.Parallel()
 	for _, perms := range []string{"cdrwa", "cdr"} {
@@ -212,7 +215,8 @@ func TestDeadLetterStaysProtected(t *testing.T) {
 	}
 }
 
-// A participant with the wrong size is rejected, and does not count towards the others' size.
+// barrier together rejects a participant that names a different number of participants than the one already waiting,
+// and does not count it as having arrived. A later round at the same path may use another number.
 func TestBarrierTogetherRejectsADifferentSize(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -280,8 +284,8 @@ func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
 	}
 }
 
-// Without the write permission, queue work exits with status 125 and names that permission. The item is left ready if
-// the policy covers the queue, and delayed if it covers only the item.
+// If a policy denies the write permission, queue work exits with status 125 and names that permission. The item is left
+// ready if the policy covers the queue, and delayed if it covers only the item.
 func TestQueueWorkWithoutWritePermissionExitsAndLeavesNoItemRunning(t *testing.T) {
 	t.Parallel()
 	for policy, want := range map[string]string{"/jobs": "1 ready", "/jobs/item-0000000000": "0 ready, 0 running, 1 delayed"} {
@@ -348,7 +352,7 @@ func TestQueueWorkOutlivesAnOutageAndStopsWhileIdle(t *testing.T) {
 	awaitIdleWorker(t, e.server)
 	p.Signal(syscall.SIGTERM)
 	if status, _ := p.Exit(); status != cli.ExitDone {
-		t.Errorf("got status %d and %q, want 0", status, p.Output())
+		t.Errorf("after SIGTERM, the idle worker exited with status %d and printed %q, want 0", status, p.Output())
 	}
 }
 
@@ -358,7 +362,7 @@ func TestQueueWorkStartsDuringAnOutage(t *testing.T) {
 	e := newScriptEnv(t, "")
 	e.server.Before(func(w http.ResponseWriter, _ *http.Request) { refuseWithoutLeader(w) })
 	if status, out := e.run("holt queue work /jobs --wait 0s -- cat"); status != cli.ExitNotRun {
-		t.Errorf("with --wait, got status %d and %q, want 125", status, out)
+		t.Errorf("with --wait 0s and no leader, got status %d and %q, want 125", status, out)
 	}
 	p := e.start("holt queue work /jobs -- cat")
 	p.Await("no_leader")

@@ -91,7 +91,8 @@ func TestRegisterNamesTheReadPermissionThatAReplacementNeeds(t *testing.T) {
 	}
 }
 
-// register leaves the other znode unchanged, sends few creates, and registers after that znode is deleted.
+// If a znode that holt register may not read occupies its path, register leaves that znode unchanged and sends only a
+// few create requests. It registers after that znode is deleted.
 func TestRegisterRetriesSlowlyWhileAnUnreadableZnodeOccupiesItsPath(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -136,6 +137,8 @@ func TestRegisterRetriesSlowlyWhileAnUnreadableZnodeOccupiesItsPath(t *testing.T
 	}
 }
 
+// If register --keep-running loses a session that is still alive on the server, it recreates its znode under a new
+// session, even though the ACL does not let it read the old znode.
 func TestRegisterReplacesTheZnodeOfItsLostSessionWithoutReadPermission(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -249,7 +249,7 @@ func testTermination(t *testing.T, c supervisingCommand) {
 	child := p.Await(`child (\d+)\n`)
 	p.Signal(syscall.SIGTERM)
 	if status, _ := p.Exit(); status != c.terminatedStatus || strings.Count(p.Output(), "cleaned up") != 1 {
-		t.Errorf("exit status %d, want %d after one cleanup", status, c.terminatedStatus)
+		t.Errorf("after SIGTERM: exit status %d, output %q; want %d and one cleanup", status, p.Output(), c.terminatedStatus)
 	}
 	if len(processStat(child)) > 0 {
 		t.Error("the program's child outlived holt")
@@ -290,7 +290,7 @@ func testNestedEnvironment(t *testing.T, c supervisingCommand) {
 	}
 	for _, name := range c.variables {
 		if !regexp.MustCompile(`(?m)^` + name + `=.`).MatchString(p.Output()) {
-			t.Errorf("the innermost command has no %s", name)
+			t.Errorf("the environment of the innermost command lacks %s", name)
 		}
 	}
 }
@@ -492,7 +492,8 @@ while kill -0 $worker; do wait $worker; done`)
 	}
 }
 
-// A restart waits until the old instance has shut down, even though the shell around it exits at once.
+// watch --restart starts the service again only after the old instance has finished shutting down, even though the
+// shell around that instance exits at once.
 func TestWatchRestartGivesAGracePeriod(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `trap 'sleep 0.5; echo "stopped"; exit' TERM; sleep 300 & echo "started for $HOLT_EVENT"; wait`)
@@ -505,7 +506,8 @@ func TestWatchRestartGivesAGracePeriod(t *testing.T) {
 	}
 }
 
-// A background process that one run starts survives later runs, but not holt.
+// A background process that one run of watch --exec starts survives later runs. It dies when holt watch receives
+// SIGTERM or SIGKILL.
 func TestWatchKeepsBackgroundProcessesUntilItExits(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {

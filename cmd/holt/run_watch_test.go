@@ -179,8 +179,8 @@ func TestWatchOnceInterrupted(t *testing.T) {
 	}
 }
 
-// The command receives each change in environment variables, which override inherited ones. Its failure is reported, but
-// does not end the watch.
+// The command of watch --exec receives each change in environment variables, which override inherited ones. If the
+// command fails, holt reports that and keeps watching.
 func TestWatchExec(t *testing.T) {
 	s := serve(t)
 	t.Setenv("HOLT_DATA", "another's")
@@ -196,7 +196,8 @@ func TestWatchExec(t *testing.T) {
 	}
 }
 
-// Twenty changes cause one run, for the last zxid. --debounce is rejected if it is negative or lacks --exec.
+// With watch --debounce, twenty quick changes cause one run of the command, for the last zxid. --debounce is rejected
+// if it is negative or given without --exec.
 func TestWatchDebounceRunsTheCommandOnceForABurst(t *testing.T) {
 	s := serve(t)
 	for n := range 20 {
@@ -213,7 +214,8 @@ func TestWatchDebounceRunsTheCommandOnceForABurst(t *testing.T) {
 	})
 }
 
-// HOLT_DATA is unset for data that is too long or contains a NUL. With --once, a failed command makes holt fail.
+// watch --once --data --exec passes the data in HOLT_DATA, but leaves that variable unset if the data is too long or
+// contains a NUL. If the command fails, holt exits with status 1.
 func TestWatchExecOnce(t *testing.T) {
 	binary, long := "a\x00b", strings.Repeat("x", 64<<10+1)
 	for data, want := range map[string]string{"two": "two", binary: "none", long: "none", "": ""} {
@@ -319,8 +321,8 @@ func TestWatchExecRunsForEachPathAfterAReset(t *testing.T) {
 	}
 }
 
-// watch --document --once prints the current document and the next different one. It rejects two paths, an invalid path
-// and --since.
+// watch --document --once prints the subtree as a JSON document, and then the next version that differs from it. It
+// rejects two paths, an invalid path and --since.
 func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	s := serve(t)
 	put(s, "/shop", "")

@@ -23,7 +23,8 @@ func listSessions(t *testing.T) []string {
 	return strings.Fields(strings.ReplaceAll(out, " ", "_"))
 }
 
-// The test opens, uses and closes a session with separate subcommands. No error message may reveal its secret ID.
+// The session subcommands open, renew, list, show, name and close a session. Closing it deletes its ephemeral znode,
+// and later writes that use it fail with session_expired. No error message reveals the session's secret ID.
 func TestSessionLifecycleOnTheCommandLine(t *testing.T) {
 	s := serve(t)
 	exit, id, err := holt(t.Context(), "", "session", "open", "--session-timeout", "10s")
@@ -99,6 +100,7 @@ func TestCreateEphemeralHoldsItsZnodeUntilInterrupted(t *testing.T) {
 	}
 }
 
+// create --ephemeral and session open --keep exit with status 7 and session_expired if an operator kills their session.
 func TestACommandThatHoldsASessionFailsWhenTheSessionIsKilled(t *testing.T) {
 	for _, args := range []string{"create --ephemeral /app/e --session-timeout 2s", "session open --keep --session-timeout 2s"} {
 		s := serve(t)

@@ -39,8 +39,8 @@ func TestAShellRunsItsLines(t *testing.T) {
 	}
 }
 
-// A script stops at that line, and an interactive shell continues with the next one. Ignoring the text after an
-// unclosed quote could drop a precondition, and delete a znode unconditionally.
+// At a line with an unclosed quote, holt shell stops if it runs a script, and continues with the next line if it is
+// interactive. Ignoring the text after the quote could drop a precondition, and delete a znode unconditionally.
 func TestTheShellDoesNotRunALineWithAnUnclosedQuote(t *testing.T) {
 	s := serve(t)
 	exit, _, err := holt(t.Context(), "rm /app/x --tag='0.1\nrm /app/y\n", "shell")
@@ -64,6 +64,8 @@ func TestTheShellDoesNotRunALineWithAnUnclosedQuote(t *testing.T) {
 	}
 }
 
+// holt shell suggests single quotes if its quoting rules strip the double quotes from a JSON argument. It prints no
+// warning for correctly quoted JSON, for other text, or with --json.
 func TestTheShellWarnsWhenItRemovesQuotesFromJSON(t *testing.T) {
 	s := serve(t)
 	for _, tt := range []struct {

@@ -100,7 +100,7 @@ func TestFlagsOfZkCliWorkOrNameTheirEquivalent(t *testing.T) {
 func TestFirstHelpScreenIsShort(t *testing.T) {
 	overview := helpText(t, "--help")
 	if lines := strings.Split(overview, "\n"); len(lines) > 20 || !strings.Contains(lines[4], " serve ") {
-		t.Errorf("want at most 20 lines, with serve in the first group:\n%s", overview)
+		t.Errorf("holt --help printed\n%s\nwant at most 20 lines, with serve in the first group", overview)
 	}
 	if got, want := helpText(t, "help snapshot save"), helpText(t, "snapshot save --help"); got != want {
 		t.Errorf("holt help snapshot save prints %q, want %q", got, want)

@@ -162,8 +162,10 @@ var subcommandRows = map[string]subcommandRow{
 // createOp is also the standard input of every subcommand in the table.
 const createOp = `{"op":"create","path":"/new"}`
 
-// Every subcommand needs a row in subcommandRows. As far as the row says that they apply, the test checks the handling
-// of unknown flags, --json, empty values, an inherited session, a closed standard output and an interrupt.
+// Every subcommand needs a row in subcommandRows, which lists its exceptions to these rules. Unknown flags and empty
+// values are rejected, and --json prints only JSON objects. If the session in HOLT_SESSION has ended, a subcommand that
+// depends on it fails and changes nothing. A closed standard output causes SIGPIPE, and an interrupt ends a wait for
+// input or for a server.
 func TestEverySubcommandFollowsTheSharedRules(t *testing.T) {
 	tier.Slow(t)
 	parser, err := newParser(&commands{}, cli.OSConsole())
@@ -172,7 +174,7 @@ func TestEverySubcommandFollowsTheSharedRules(t *testing.T) {
 	}
 	subcommands := parser.Model.Leaves(false)
 	if len(subcommandRows) > len(subcommands) {
-		t.Errorf("the table has %d rows for %d subcommands", len(subcommandRows), len(subcommands))
+		t.Errorf("subcommandRows has %d rows, want one for each of the %d subcommands", len(subcommandRows), len(subcommands))
 	}
 	for _, subcommand := range subcommands {
 		t.Run(subcommand.Path(), func(t *testing.T) {
@@ -193,7 +195,7 @@ func TestEverySubcommandFollowsTheSharedRules(t *testing.T) {
 				}
 			}
 			if err := parseOnly(t, withFlags(line, "--json")); (err != nil) != row.noJSON {
-				t.Errorf("with --json: got the error %v, but noJSON is %t", err, row.noJSON)
+				t.Errorf("with --json: got the error %v, want an error: %t", err, row.noJSON)
 			}
 			row.checkEmptyValues(t, subcommand, line)
 			if row.session != onlyParsed {
@@ -381,6 +383,7 @@ func TestInterruptedInputIsNotStored(t *testing.T) {
 	}
 }
 
+// If holt is blocked reading a named pipe given as --ca or --identity, SIGTERM makes it exit with status 1.
 func TestSIGTERMEndsTheWaitForACAOrIdentityFileThatIsAPipe(t *testing.T) {
 	serve(t)
 	for _, line := range []string{"get /app --ca", "snapshot verify /dev/null --identity"} {
@@ -427,6 +430,7 @@ func TestInterruptedInputDoesNotHideAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// If holt get is blocked writing to a full pipe, SIGTERM makes it exit with status 1.
 func TestSIGTERMEndsASubcommandWhoseOutputIsNotRead(t *testing.T) {
 	tier.Slow(t)
 	serve(t)
@@ -443,7 +447,7 @@ func TestSIGTERMEndsASubcommandWhoseOutputIsNotRead(t *testing.T) {
 	}
 	_ = cmd.Process.Signal(syscall.SIGTERM)
 	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != cli.ExitFailed {
-		t.Errorf("the subcommand ended with %v, want status 1", err)
+		t.Errorf("after SIGTERM, holt get ended with %v, want status 1", err)
 	}
 }
 
@@ -475,6 +479,8 @@ func TestOmittedDataWarnsAndLeavesTheInput(t *testing.T) {
 	}
 }
 
+// Subcommands that read, such as get and ls, accept a path with one trailing slash. For subcommands that write, such as
+// set and rm, that path is a usage error, and so is a doubled slash for ls.
 func TestOnlyReadsAcceptATrailingSlash(t *testing.T) {
 	prepareSubcommand(t)
 	for _, line := range []string{

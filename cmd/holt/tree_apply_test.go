@@ -118,8 +118,8 @@ func TestApplyEnforcesItsDocumentDespiteAWriteAfterThePlan(t *testing.T) {
 	}
 }
 
-// If a lock is taken, or its container is created or deleted, after the plan is printed, apply --prune skips removals
-// with a warning and applies the rest.
+// If a lock is taken, or its container is created or deleted, after the plan is printed, apply --prune still succeeds.
+// It warns that it skips a removal, and applies the changes that do not concern the lock.
 func TestPruningToleratesALock(t *testing.T) {
 	const take = "create /app/locks/a/me --ephemeral"
 	for _, rival := range []string{take, "rm /app/locks/a", "rm /app/locks/a;create /app/locks/a --mode container", "create /app/locks/b --mode container"} {
@@ -143,8 +143,8 @@ func TestPruningToleratesALock(t *testing.T) {
 	}
 }
 
-// Value types survive cp, mv, export and import, and apply, diff and import --dry-run show a change of type. apply also
-// warns when renaming a key would drop its ACL.
+// The document types that apply --values typed records, such as string or boolean, survive cp, mv, export and import.
+// apply, diff and import --dry-run show a change of type. apply also warns when renaming a key would drop its ACL.
 func TestTreeCommandsKeepTypes(t *testing.T) {
 	serve(t)
 	const file = "\"%2Ffonts\": {}\ndebug: False\nnone: null\npin: !!str \"1234\"\n"
@@ -166,7 +166,7 @@ func TestTreeCommandsKeepTypes(t *testing.T) {
 	}
 	succeed(t, "acl set /d/pin world:anyone:rw")
 	if _, got := mustExit(t, 1, "code: 1234", "apply", "/d", "-", "--prune", "--dry-run"); !strings.Contains(got, "loses that protection") {
-		t.Errorf("a rename printed %q, want a warning", got)
+		t.Errorf("renaming a key with an ACL printed %q, want a warning that it loses its protection", got)
 	}
 }
 
@@ -239,10 +239,12 @@ func TestAnEmptySubdirectoryInTheSourceOfApplyKeepsItsZnodesData(t *testing.T) {
 	}
 	mustExit(t, 0, "", "apply", "/app", dir, "--prune")
 	if got := dataAt(s, "/app/x"); got != "é" {
-		t.Errorf("/app/x has %q, want its earlier data", got)
+		t.Errorf("after applying an empty subdirectory x, /app/x has %q, want its earlier data é", got)
 	}
 }
 
+// After holt apply has created queue items up to number 7, queue put creates item 8, and the queue's znode keeps its
+// data.
 func TestQueuePutContinuesTheNumberingOfItemsFromApply(t *testing.T) {
 	s := serve(t)
 	succeed(t, "create /box --mode container --acl world:anyone:cdrw")
@@ -262,11 +264,11 @@ func TestApplyWarnsAboutZnodesThatStayUnprotected(t *testing.T) {
 	succeed(t, "acl set /app/x "+entries)
 	for _, root := range []string{"/app/x", "/app/x/a/b"} {
 		if _, got := mustExit(t, 1, "key: 1", "apply", root, "-", "--dry-run"); !strings.Contains(got, "add --acl") {
-			t.Errorf("applying to %s printed %q, want a warning", root, got)
+			t.Errorf("applying to %s printed %q, want a warning that advises --acl", root, got)
 		}
 	}
 	if _, got := mustExit(t, 0, "db:", "apply", "/app/x", "-", "--json"); !strings.Contains(got, "add --acl") {
-		t.Errorf("got the summary %q, want a warning", got)
+		t.Errorf("apply --json printed the summary %q, want a warning that advises --acl", got)
 	}
 	_, warnings := mustExit(t, 0, "db: {key: 1}", "apply", "/app/x", "-", "--acl", entries)
 	if got := succeed(t, "acl get /app/x/db/key"); got != entries || warnings != "" {
@@ -287,7 +289,8 @@ func TestApplyIsDeniedOnlyIfItDependsOnAnUnreadableZnode(t *testing.T) {
 	mustExit(t, cli.ExitDone, "z: 1", "apply", "/app", "-")
 }
 
-// The printed command restores the previous tree, and fails if a znode has changed again since the apply.
+// holt apply prints an undo command that includes the endpoints. That command restores the previous tree, and fails if
+// a znode has changed again since the apply.
 func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	prepareSubcommand(t)
 	endpoints := os.Getenv("HOLT_ENDPOINTS")
@@ -457,7 +460,8 @@ func startApplication(t *testing.T) (stop func() []string) {
 	}
 }
 
-// Each undo restores the earlier value, and the application loses none of its znodes. The helpers call one run of holt
+// While an application takes locks, registers and queues items in the same subtree, the undo command that holt apply
+// prints restores the earlier value, and the application loses none of its znodes. The helpers call one run of holt
 // apply a release.
 func TestAnApplyCanBeUndoneWhileAnApplicationWritesToTheSubtree(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 1) {

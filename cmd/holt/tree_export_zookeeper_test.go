@@ -44,8 +44,9 @@ func backupWithAccess(t *testing.T, aclText, policyText string) string {
 	return encoded.String()
 }
 
-// The export is refused if it would drop a policy or all entries of an ACL, and exits with status 10 if it drops only
-// some entries. With --force it succeeds. The report lists the losses in each case.
+// export --to-zookeeper drops the access rules that ZooKeeper cannot represent. It is refused if that would drop a
+// policy or all entries of an ACL, and exits with status 10 if it drops only some entries. With --force it succeeds.
+// The report lists the dropped rules in each case.
 func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
 	for _, c := range []struct {
 		name, acl, policy string
@@ -86,6 +87,8 @@ func TestExportToZookeeperReportsAsJSON(t *testing.T) {
 	}
 }
 
+// export --to-zookeeper rejects invalid or conflicting flags, a directory that already holds an export, and a truncated
+// backup, and creates no directory.
 func TestExportToZookeeperRejectsBadInput(t *testing.T) {
 	serve(t)
 	dir, used := filepath.Join(t.TempDir(), "data"), t.TempDir()
@@ -105,6 +108,8 @@ func TestExportToZookeeperRejectsBadInput(t *testing.T) {
 	}
 }
 
+// After a znode is rewritten with the same data, holt diff reports a difference only with --stats. That flag rejects an
+// export whose lines have no stat.
 func TestDiffComparesStatsOnRequest(t *testing.T) {
 	s := serve(t)
 	before, _ := mustExit(t, cli.ExitDone, "", "export", "/app")
@@ -119,6 +124,8 @@ func TestDiffComparesStatsOnRequest(t *testing.T) {
 	}
 }
 
+// holt diff reports a usage error for an invalid zk:// URL, incomplete ZooKeeper login flags, or --stats with --at. The
+// error does not repeat a password from the URL.
 func TestDiffRejectsBadZookeeperArguments(t *testing.T) {
 	serve(t)
 	for args, want := range map[string]string{

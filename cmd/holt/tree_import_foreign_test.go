@@ -89,7 +89,7 @@ func TestTheEtcdGuideExportsAllKeysAndWatchesFromTheSameRevision(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page), "etcdctl get --prefix '' ") {
-		t.Error("the export needs an empty prefix, because a key need not begin with a slash")
+		t.Error("the page lacks an export with an empty prefix, which is needed because a key need not begin with a slash")
 	}
 	row := regexp.MustCompile("--rev (\\d+)` \\| `holt (watch [^`]+)`").FindStringSubmatch(string(page))
 	if row == nil {

@@ -9,7 +9,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// import accepts files as editors, Windows and jq save them, or names the problem. A dry run gives the same result.
+// holt import accepts a byte order mark, CRLF, siblings in any order and a missing final newline. It rejects other
+// formats and invalid lines with an error that names the problem. A dry run gives the same result in each case.
 func TestImportAndItsDryRunAgreeOnFileVariants(t *testing.T) {
 	root := `{"path":"/a","mode":"persistent","data":"one"}` + "\n"
 	b, c := `{"path":"/a/b","mode":"persistent","data":"two"}`+"\n", `{"path":"/a/c","mode":"persistent","data":""}`+"\n"
@@ -65,8 +66,9 @@ func TestImportAndItsDryRunAgreeOnFileVariants(t *testing.T) {
 	}
 }
 
-// txn, pipeline and diff accept a byte order mark and CRLF, and set stores them unchanged. Common mistakes get a specific
-// error.
+// txn, pipeline and diff accept a byte order mark and CRLF, and set stores them unchanged. Common mistakes get a
+// specific error: JSON that spans lines, an unknown field or mode, an oversized line, a value that starts with a dash,
+// a missing parent, and deleting the root.
 func TestSubcommandsHandleInputVariantsAndMistakes(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "txn -", in: "\uFEFF" + `[{"op":"set","path":"/app","data":"1.50"}]` + "\r\n", out: "set /app version 1\n", at: "/app=1.50"},
@@ -88,7 +90,8 @@ func TestSubcommandsHandleInputVariantsAndMistakes(t *testing.T) {
 	})
 }
 
-// Skipped znodes are listed as text or JSON, and cause exit status 10 unless --allow-missing is given.
+// import --from-zookeeper skips a znode that is too large for holt, lists it as text or JSON, and exits with status 10
+// unless --allow-missing is given.
 func TestAnImportFromZooKeeperReportsSkippedZnodes(t *testing.T) {
 	serve(t)
 	source := filepath.Join("testdata", "zookeeper-large") // /big has a byte more than a znode may have, and a child

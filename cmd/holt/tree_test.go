@@ -27,7 +27,7 @@ func serveAllModes(t *testing.T) *clienttest.Server {
 	s.Apply(znode.CreateOp(znode.MustPath("/app/box"), "", znode.Container), ttl)
 	for _, args := range []string{"create /app/x/n- --sequential", "create /app/x/n- --sequential", "rm /app/x/n-0000000001"} {
 		if exit, _, err := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitDone {
-			t.Fatalf("holt %s failed: %s", args, err)
+			t.Fatalf("holt %s: exit status %d, stderr %q; want 0", args, exit, err)
 		}
 	}
 	key := znode.SessionKey{1}
@@ -186,13 +186,13 @@ func TestExportImportAndDiffHandleBadInput(t *testing.T) {
 func TestAnExportThatIsCutOff(t *testing.T) {
 	s := serveAllModes(t)
 	for name, handler := range map[string]http.HandlerFunc{
-		"in a line": func(w http.ResponseWriter, _ *http.Request) {
+		"in the middle of a line": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Trailer", "Holt-Znodes")
 			io.WriteString(w, `{"path":"/app","mode":"persistent","data":""}`+"\n"+`{"path":"/app/x"`)
 			http.NewResponseController(w).Flush()
 			panic(http.ErrAbortHandler)
 		},
-		"with fewer lines than there should be": func(w http.ResponseWriter, _ *http.Request) {
+		"with fewer lines than the trailer announces": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Trailer", "Holt-Znodes")
 			io.WriteString(w, `{"path":"/app","mode":"persistent","data":""}`+"\n")
 			w.Header().Set("Holt-Znodes", "2")

@@ -8,8 +8,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// holt edit writes only if the file has changed and the znode has not, and drops a final newline that the editor added.
-// After a conflict or a failed editor, it keeps the draft and prints its name.
+// holt edit writes only if the editor has changed the file and no other client has changed the znode. It drops a final
+// newline that the editor added. After a conflict or a failed editor, it keeps the draft and prints its name.
 func TestEditWritesWithCompareAndSwap(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -37,7 +37,7 @@ func TestEditWritesWithCompareAndSwap(t *testing.T) {
 			drafts, _ := filepath.Glob(filepath.Join(e.dir, "holt-edit-*"))
 			draft := strings.Join(drafts, "")
 			if fileText(draft) != test.draft || !strings.Contains(out, draft) || draft == "" && strings.Contains(out, "your changes") {
-				t.Errorf("the file %q holds %q, want %q and its name in the output %q", draft, fileText(draft), test.draft, out)
+				t.Errorf("the draft file %q holds %q, want %q and its name in the output %q", draft, fileText(draft), test.draft, out)
 			}
 		})
 	}

@@ -85,7 +85,7 @@ func TestPipelinePrintsResultsBeforeItsInputEnds(t *testing.T) {
 	}
 	write.Close()
 	if exit := <-ended; exit != cli.ExitDone {
-		t.Errorf("exit status %d, want 0", exit)
+		t.Errorf("after the end of its input, holt pipeline exited with status %d, want 0", exit)
 	}
 }
 

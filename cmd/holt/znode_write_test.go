@@ -140,7 +140,8 @@ func TestSessionOpenedUnderAKey(t *testing.T) {
 	}
 }
 
-// If a repeat would be a new write, the error advises checking the result, and offers no idempotency key.
+// Repeating some commands, such as rm --batch or txn --keyless, would be a new write. If the connection breaks during
+// one of them, the error advises checking the result before retrying, and offers no idempotency key.
 func TestAnUnknownOutcomeOffersNoKeyIfARepeatIsUnsafe(t *testing.T) {
 	s := serve(t)
 	for _, args := range []string{"create /e --ephemeral", "session open", "rm -r --batch /app", `txn [{"op":"delete","path":"/app/y"}] --keyless`} {
@@ -160,6 +161,8 @@ func TestAnUnknownOutcomeOffersNoKeyIfARepeatIsUnsafe(t *testing.T) {
 	}
 }
 
+// holt txn reads its ops from an argument, standard input or a file, and prints the result of each. If an op fails or
+// the input is invalid, it reports the cause and applies nothing.
 func TestTxnAppliesOpsOrRejectsInvalidInput(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ops.json")
 	if err := os.WriteFile(file, []byte(`{"ops":[{"op":"set","path":"/app","data":"two"}]}`), 0o600); err != nil {
@@ -337,8 +340,9 @@ func TestAWriteDuringAnOutageReportsItsKey(t *testing.T) {
 	}
 }
 
-// The result of a put says whether the requested ACL and mode were applied, also in a replay. Without --json, txn warns
-// about those that were not.
+// In holt txn and holt pipeline, the result of a put op says whether the requested ACL and mode were applied, which
+// they may not be if the znode exists. A replayed result says the same. Without --json, txn warns about those that were
+// not applied.
 func TestPutOpReportsTheOptionsThatItIgnores(t *testing.T) {
 	const options = `,"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}],"mode":"persistent_with_ttl","ttl_ms":60000`
 	for _, form := range []struct{ subcommand, input string }{{"txn", "[%s]"}, {"pipeline", "%s"}, {"pipeline", `{"txn":[{"op":"get","path":"/"},%s]}`}} {

@@ -28,7 +28,7 @@ func mustParse(t *testing.T, text string) *Rules {
 	t.Helper()
 	rules, err := Parse(strings.NewReader(text))
 	if err != nil {
-		t.Fatalf("Parse(%q) = %v", text, err)
+		t.Fatalf("Parse(%q) = %v, want no error", text, err)
 	}
 	return rules
 }

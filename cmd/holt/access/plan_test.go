@@ -53,7 +53,7 @@ func TestNewPlanListsItsStepsOrRejectsTheFile(t *testing.T) {
 	} {
 		got, err := planText(t, tt.file, tt.cluster, tt.options)
 		if got != tt.want || (err == nil) != (tt.wantErr == "") || err != nil && !strings.HasPrefix(err.Error(), tt.wantErr) {
-			t.Errorf("%s: plan = %q, %v; want %q, %q", tt.name, got, err, tt.want, tt.wantErr)
+			t.Errorf("%s: NewPlan() = %q, %v; want the steps %q and the error %q", tt.name, got, err, tt.want, tt.wantErr)
 		}
 	}
 }

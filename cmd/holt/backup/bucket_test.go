@@ -92,6 +92,8 @@ func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
 	}
 }
 
+// If the S3 response to Get ends early, the reader fetches the rest with a second request and returns the complete
+// object.
 func TestAnInterruptedDownloadContinues(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789"), 10_000)
 	var requests atomic.Int64
@@ -166,6 +168,8 @@ func TestADownloadContinuesAsLongAsItMakesProgress(t *testing.T) {
 	}
 }
 
+// If no region is configured, the store asks S3 for the bucket's region. A deletion still succeeds if the connection
+// breaks during that first request.
 func TestTheRequestForTheRegionIsRetried(t *testing.T) {
 	var requests atomic.Int64
 	openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
@@ -274,8 +278,8 @@ func TestUploadsToGoogleCloudStorageSucceedAroundThePartSize(t *testing.T) {
 	}
 }
 
-// On Amazon S3, a request is repeated in the region that the response names. With a custom endpoint, it fails with
-// advice to set AWS_REGION.
+// If Amazon S3 responds that the bucket is in another region, Save, Delete, Get and List repeat their request there.
+// With a custom endpoint, they fail with advice to set AWS_REGION.
 func TestRequestsFollowTheBucketToItsRegion(t *testing.T) {
 	for name, request := range map[string]func(Store) error{
 		"Save":   func(s Store) error { return saveBytes(t, s, 1) },
@@ -304,6 +308,7 @@ func TestRequestsFollowTheBucketToItsRegion(t *testing.T) {
 	}
 }
 
+// List returns an archived and a truncated S3 object with an error each, and still lists the valid backup beside them.
 func TestListContinuesAfterAnUnreadableObject(t *testing.T) {
 	store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
 		switch filepath.Base(r.URL.Path) {

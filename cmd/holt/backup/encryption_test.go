@@ -21,7 +21,8 @@ func newKey(t *testing.T) *age.X25519Identity {
 	return key
 }
 
-// The key of one recipient is enough. A backup that is not encrypted is passed through unchanged.
+// The key of any one recipient decrypts a backup. A missing or wrong key, and a damaged or truncated backup, give an
+// error that names the cause. A backup that is not encrypted is passed through unchanged.
 func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
 	key, spare := newKey(t), newKey(t)
 	recipients, err := ParseRecipients([]string{key.Recipient().String(), " " + spare.Recipient().String() + "\r"})
@@ -94,7 +95,7 @@ func TestIdentityFilesAreReadAsEditorsSaveThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		if keys, err := ReadIdentities([]string{file}); err != nil || len(keys) != 1 {
-			t.Errorf("%.30q gives %d keys, %v; want one key", saved, len(keys), err)
+			t.Errorf("ReadIdentities() of %.30q gives %d keys, %v; want one key", saved, len(keys), err)
 		}
 	}
 }

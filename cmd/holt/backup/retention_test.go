@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// If one old backup cannot be deleted, the scheduler still prunes the others, and reports a backup_pruning failure
+// without counting a failed backup. That failure clears once the file can be deleted.
 func TestAnUndeletableBackupIsReportedAndTheOthersArePruned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -46,7 +48,7 @@ func TestMisdatedOrInvalidBackupsDoNotDisplaceGoodOnes(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.writeHourly(2)
 		if err := os.Remove(c.dir.Path(future.scheduledName())); err != nil {
-			t.Errorf("the backup from the future is gone, although the clock may be behind: %v", err)
+			t.Errorf("the backup dated in the future was pruned (%v), want it kept, because the clock may be behind", err)
 		}
 		c.wantBackups(0, 1, 2)
 	})

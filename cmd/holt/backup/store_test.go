@@ -26,6 +26,7 @@ func (unreadableStore) Get(context.Context, string) (io.ReadCloser, error) {
 	return nil, errors.New("unreachable")
 }
 
+// If Save cannot read a backup back to verify it, it returns errUnverified and leaves the file in the store.
 func TestSaveKeepsABackupThatItCannotReadBack(t *testing.T) {
 	dir := Directory(t.TempDir())
 	if err := Save(t.Context(), unreadableStore{dir}, "latest", nil, func(io.Writer) error { return nil }); !errors.Is(err, errUnverified) {

@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// readResponse consumes exactly one HTTP response, and returns a statusError for an error status. It fails for
+// truncated or malformed input, and for a response without a valid Content-Length.
 func TestReadResponseParsesOneResponseOrFails(t *testing.T) {
 	for _, c := range []struct {
 		name, in string
@@ -39,7 +41,7 @@ func TestReadResponseParsesOneResponseOrFails(t *testing.T) {
 			t.Errorf("%s: readResponse() = %v, want status %d", c.name, err, c.status)
 		}
 		if rest, _ := r.Peek(r.Buffered()); c.rest != "" && string(rest) != c.rest {
-			t.Errorf("%s: %q is left, want %q", c.name, rest, c.rest)
+			t.Errorf("%s: readResponse() left %q unread, want %q", c.name, rest, c.rest)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"holt/raftfsm/command"
 )
 
+// The pipeline workload counts applied lines as successes, and lines that are rejected with disk_full or no_node as
+// errors.
 func TestPipelineCountsRejectedLinesAsErrors(t *testing.T) {
 	s := start(t)
 	cfg := quickConfig(t, s)

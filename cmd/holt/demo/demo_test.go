@@ -62,7 +62,7 @@ func ledgerEntries(t *testing.T, c *client.Client) (lines []string) {
 func await(t *testing.T, c *client.Client, task string) {
 	t.Helper()
 	if _, err := c.Await(t.Context(), status+"/"+task, "", time.Minute); err != nil {
-		t.Fatalf("%s is not done: %v", task, err)
+		t.Fatalf("waiting for the task %s to be done: %v", task, err)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestTokensInUseAreReportedShortlyBeforeTheyExpire(t *testing.T) {
 		e := healthy(machine)
 		e.State.Accounts.Get("billing").Tokens[0].LastUsed = e.Now.Add(-tt.idle).UnixMilli()
 		if got, _, _ := strings.Cut(describe(e, true), ":"); got != tt.want || strings.Contains(describe(e, false), "billing") {
-			t.Errorf("%+v: got %q, and without details %q; want the specified finding, with the user only in the details", tt, got, describe(e, false))
+			t.Errorf("%+v: got the finding %q, and without details %q; want %q, with the user only in the details", tt, got, describe(e, false), tt.want)
 		}
 	}
 }

@@ -43,8 +43,8 @@ func describe(e *Examination, detailed bool) string {
 	return strings.Join(lines, "\n")
 }
 
-// Each fault gives exactly one finding with the right severity. Values within the thresholds and missing facts give
-// none.
+// Each fault of one member, such as lag, a full or slow disk, an expiring certificate or a differing setting, gives
+// exactly one finding with the right severity. Values within the thresholds and missing facts give none.
 func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	const day = 24 * time.Hour
 	sweep := background.Failure{Task: background.Task{Name: "sweep", Problem: "cannot sweep"}, Error: "no broom"}
@@ -94,7 +94,8 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	}
 }
 
-// Critical findings of the checks in Examination.Accepted, and warnings of other checks, keep their severity.
+// The warnings of a check that is listed in Examination.Accepted get the severity info. Its critical findings, and the
+// warnings of other checks, keep their severity.
 func TestAcceptingACheckLowersItsWarningsToInfo(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Accepted = []string{"open_cluster", "disk_space"}
@@ -119,8 +120,8 @@ func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	}
 }
 
-// Paths, client names, error texts and values of settings appear only in the detailed findings, and never in the
-// suggested action. The number of quota findings is limited.
+// Paths, client names, error texts and values of settings appear in the findings only if publish is asked for details,
+// and never in the suggested action. The number of quota findings is limited.
 func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	machine := znode.NewMachine()
 	machine.SetRules(znode.NewestRules)
@@ -146,7 +147,7 @@ func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	}
 	for _, f := range publish(examine(e), true) {
 		if strings.Contains(f.Action, "planted") {
-			t.Errorf("the action %q has a path that a shell would interpret", f.Action)
+			t.Errorf("the action %q contains a private detail, want none, because a shell might interpret it", f.Action)
 		}
 	}
 }
@@ -314,6 +315,8 @@ func TestRecoveryIsNotAdvisedWhileOthersRejectTheMember(t *testing.T) {
 	}
 }
 
+// If a member accepts anonymous clients, there is an open_cluster finding with the severity info. It disappears once
+// the root has a read-only policy.
 func TestAnonymousWriteAccessIsAnInfoFindingUntilAPolicyForbidsIt(t *testing.T) {
 	machine := znode.NewMachine()
 	machine.SetRules(znode.NewestRules)
