@@ -130,8 +130,8 @@ func checkChart(t *testing.T, chart string) {
 	}
 }
 
-// The Debian package contains the manual, the licences and the scripts. It installs a working holt with its user, and a
-// purge removes its files.
+// The Debian package contains the manual, the licences and the scripts, and none of its files is newer than the last
+// commit. It installs a working holt with its system user and shell completions, and a purge removes its files.
 func TestInstalledFromThePackage(t *testing.T) {
 	tier.Long(t)
 	nfpm := filepath.Join(t.TempDir(), "nfpm")

@@ -44,7 +44,7 @@ func TestTheUnitUnderSystemd(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			log, _ := os.ReadFile(filepath.Join(cmd.Dir, "log")) // If it is missing, the output says why.
 			if err != nil || !strings.Contains(string(log), "the scenario has passed") {
-				t.Errorf("the container exited with %v:\n%s%s", err, out, log)
+				t.Errorf("the container exited with %v, want success and a log that says the scenario has passed:\n%s%s", err, out, log)
 			}
 		})
 	}

@@ -36,7 +36,9 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 	}
 }
 
-// The default cluster of docker-compose.yml serves clients, and survives container faults and recreation.
+// The default cluster of docker-compose.yml serves HTTP clients, ZooKeeper clients and the web UI on its published
+// ports. It loses no acknowledged write when the leader's container is killed, paused or cut off from the network, and
+// it keeps its data across docker compose down and up.
 func TestTheClusterOfTheComposeFile(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
@@ -49,6 +51,9 @@ func TestTheClusterOfTheComposeFile(t *testing.T) {
 	})
 }
 
+// In docker-compose.yml, the observer profile adds a member that does not vote, and the tls profile starts a cluster
+// that accepts a write over HTTPS. When two of the three default members stop, the third is unhealthy but serves local
+// reads, and it recovers when they return.
 func TestComposeProfilesWorkAndALostQuorumIsRegained(t *testing.T) {
 	tier.Long(t)
 	runScenarios(t, []scenario{

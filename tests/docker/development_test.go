@@ -186,7 +186,7 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 		t.Errorf("the clients took %v to recover, want at most %v", time.Since(readyAt), recoveryTime)
 	}
 	if _, after, _ := c.Members[0].Get("/v1/znodes/app/regions"); after.Get("ETag") == before.Get("ETag") {
-		t.Errorf("the ETag %s was repeated", after.Get("ETag"))
+		t.Errorf("/app/regions has the ETag %s both before and after the wipe, want different ETags", after.Get("ETag"))
 	}
 	for i, driver := range drivers {
 		driver.Expect("lost ")
@@ -200,8 +200,8 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	p.awaitLog("app", "relaxed")
 }
 
-// An invalid HOLT_SEED in .env is explained in the log. A seed directory, a custom peer secret and HOLT_CORS_ORIGINS work
-// together.
+// The compose file starts without a .env file. If HOLT_SEED in .env names a missing, unreadable or malformed file, the log
+// explains the mistake. A seed directory, a custom peer secret and HOLT_CORS_ORIGINS work together.
 func TestVariablesOfTheComposeFile(t *testing.T) {
 	p, first := newClone(t), cluster(t).Members[0]
 	p.compose("up", "--wait", "holt-1", "holt-2")

@@ -17,6 +17,8 @@ import (
 // maxImage limits the size of the image, in bytes.
 const maxImage = 35 << 20
 
+// The Docker image is at most 35 MiB. It declares an unprivileged user, the command /holt serve, the /data volume, two
+// ports, a health check and the OCI labels. Both its label and its binary report the version of the build.
 func TestTheImageIsSmallAndHasTheRightMetadata(t *testing.T) {
 	t.Parallel()
 	build(t)
@@ -148,6 +150,8 @@ func TestOneDockerRunStartsASingleMemberCluster(t *testing.T) {
 	must(t, "volume", "rm", "one")
 }
 
+// A container that has a Raft address but no peer secret exits with status 2 and says that HOLT_PEER_SECRET is
+// required.
 func TestAMisconfiguredContainerExitsWithAnExplanation(t *testing.T) {
 	t.Parallel()
 	build(t)
@@ -158,6 +162,6 @@ func TestAMisconfiguredContainerExitsWithAnExplanation(t *testing.T) {
 		t.Errorf("starting without a peer secret returned %v, want an error that asks for HOLT_PEER_SECRET", err)
 	}
 	if code := must(t, "inspect", "--format", "{{.State.ExitCode}}", id); code != "2" {
-		t.Errorf("exit code %s, want 2", code)
+		t.Errorf("the container without a peer secret exited with status %s, want 2", code)
 	}
 }

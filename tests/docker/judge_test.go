@@ -67,7 +67,7 @@ func (s *workload) verifyMember(m *harness.Member) {
 	}
 	for _, z := range s.created {
 		if got, ok := stored[z.path]; !ok || got != z.data {
-			s.t.Errorf("%s was acknowledged with %q and is %q (%v) on %s", z.path, z.data, got, ok, m.Name)
+			s.t.Errorf("%s was acknowledged with %q, but is %q (exists: %v) on %s", z.path, z.data, got, ok, m.Name)
 		}
 	}
 	// Each writer, including the counter's, may have been stopped with one write in flight.

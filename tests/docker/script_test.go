@@ -225,7 +225,7 @@ func (s *workload) read(ctx context.Context) {
 		}
 		a := s.retry(ctx, nil, http.StatusOK, http.MethodGet, "/v1/znodes"+z.path, http.Header{"Holt-Zxid": {z.zxid}}, "")
 		if a.status == http.StatusOK && string(a.body) != z.data {
-			s.t.Errorf("%s was acknowledged with %q and is read as %q", z.path, z.data, a.body)
+			s.t.Errorf("%s was acknowledged with %q, but a read returned %q", z.path, z.data, a.body)
 		}
 		s.mu.Lock()
 		s.reads++

@@ -10,7 +10,9 @@ import (
 	"time"
 )
 
-// The cases are the examples from the parsing section of the WHATWG specification, and some corner cases.
+// EventStream returns the messages and the last event ID that the WHATWG specification requires, also if the input
+// arrives one byte at a time. The cases are the specification's examples and some corner cases. If the stream ends in
+// the middle of a message, that message is dropped and InOrder reports false.
 func TestAnEventStreamIsReadAsBrowsersDo(t *testing.T) {
 	for name, c := range map[string]struct {
 		text   string

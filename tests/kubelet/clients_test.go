@@ -91,7 +91,7 @@ func (c *cluster) startWriter() (finish func()) {
 		stored, err := holt.Stat(c.t.Context(), "/written", client.Linearizable)
 		check(c.t, err)
 		if written == 0 || int(stored.Stat.NumChildren) != written {
-			c.t.Errorf("%d writes were acknowledged, and %d are stored", written, stored.Stat.NumChildren)
+			c.t.Errorf("%d writes were acknowledged and %d are stored, want the same number, and at least one", written, stored.Stat.NumChildren)
 		}
 		c.t.Logf("%d writes, of which the slowest took %v", written, slowest.Round(time.Millisecond))
 	}

@@ -144,7 +144,7 @@ func (c *cluster) mustRunHooks(r release, event string) string {
 	c.t.Helper()
 	output, status := c.runHooks(r, event)
 	if status != 0 {
-		c.t.Fatalf("a %s hook exited with status %d", event, status)
+		c.t.Fatalf("a %s hook exited with status %d, want 0", event, status)
 	}
 	return output
 }

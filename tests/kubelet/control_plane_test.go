@@ -171,7 +171,7 @@ func (c *controlPlane) helm(wantError string, args ...string) string {
 		output.WriteString(c.lastHook.log.String())
 	}
 	if (err == nil) != (wantError == "") || !strings.Contains(output.String(), wantError) {
-		c.t.Fatalf("helm %v: got the error %v, want %q:\n%s", args, err, wantError, &output)
+		c.t.Fatalf("helm %v returned %v, want a failure that prints %q, or success if that is empty:\n%s", args, err, wantError, &output)
 	}
 	return output.String()
 }

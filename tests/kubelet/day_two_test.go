@@ -25,7 +25,7 @@ func (c *cluster) wantWaiting(names ...string) {
 	time.Sleep(observationTime)
 	for _, name := range names {
 		if p := c.pods[name]; p.passes(p.container().ReadinessProbe) || p.log.Has("bootstrapping") {
-			c.t.Fatalf("%s is ready or has bootstrapped a cluster", name)
+			c.t.Fatalf("%s is ready or has bootstrapped a cluster, want it to keep waiting", name)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 		c.awaitReady("holt-3", "holt-4")
 		c.wantMembers(five, "")
 		if !c.pods["holt-3"].log.Has("restored a snapshot") {
-			c.t.Error("holt-3 caught up without a snapshot")
+			c.t.Error("holt-3 caught up without a snapshot, although the log should have been compacted")
 		}
 
 		c.t.Log("the hook refuses while two of the three remaining voters are down")
@@ -139,7 +139,7 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 		c.t.Log("kubectl scale --replicas=3")
 		c.delete("holt-4", "holt-3")
 		if output, _ := c.runHooks(c.applied, "test"); !strings.Contains(output, "kubectl scale") {
-			c.t.Error("holt doctor does not mention kubectl scale")
+			c.t.Errorf("with two pods scaled away, holt doctor printed %q, want a mention of kubectl scale", output)
 		}
 		c.wantMembers(five, "")
 		_, err = c.connect().Stat(c.t.Context(), "/kept", client.Linearizable)
@@ -167,8 +167,9 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 	})
 }
 
-// After an upgrade from plaintext to TLS, all members have https URLs, including those that rejoin with retained volumes
-// that still have the plaintext URLs. The hook runs before the certificate exists.
+// A Helm release shrinks from five pods to three, moves from plaintext to TLS, and grows again. All five members then
+// have https URLs, including the two whose retained volumes still had the plaintext URLs. No write fails once TLS is
+// enabled. The pre-upgrade hook that enables TLS must work before the certificate exists.
 func TestPodsMoveToTLSAndRetainedVolumesFollow(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(c *cluster) {
@@ -219,6 +220,8 @@ func TestPodsAcceptSASLAndRefuseAnUnsafeRollingUpdate(t *testing.T) {
 	})
 }
 
+// Three Helm upgrades replace the peer secret, with the old one accepted as the former secret in between. A pod that
+// loses its volume during the rotation rejoins. No write fails, and a ZooKeeper client keeps its lock throughout.
 func TestPodsRotateThePeerSecretWhileALockIsHeld(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(c *cluster) {

@@ -8,8 +8,9 @@ import (
 	"holt/tests/tier"
 )
 
-// A Helm release recovers from a setting that crashes all pods. A rejected scale-down removes no member, and an upgrade or
-// rollback is refused while a voter is down.
+// A Helm release whose pods all crash on a bad setting recovers after a corrected upgrade and the deletion of the stuck
+// pods. A scale-down that Kubernetes would reject removes no member, and an upgrade or rollback is refused while a
+// voter is down. Both succeed once the cause is gone, and no write fails in the meantime.
 func TestFailedUpgradesAreSafeAndRecoverable(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(node *cluster) {
@@ -43,7 +44,8 @@ func (c *controlPlane) repairPodsThatAllFail() {
 	c.wantMembers(three, "")
 }
 
-// The first attempt updates the ConfigMap but not the StatefulSet, so its retry still restarts the pods.
+// retryWithAVoterDown checks that the retry of a failed upgrade, and a rollback, are refused while a voter is down. The
+// failed upgrade updates the ConfigMap but not the StatefulSet, so its retry would still restart the pods.
 func (c *controlPlane) retryWithAVoterDown() {
 	const setting = "settings.HOLT_UI_BANNER=updated"
 	c.helmUpgrade(setting+",persistence.size=20Gi", "Forbidden")

@@ -278,7 +278,7 @@ func (p *pod) wait(t *testing.T) {
 	select {
 	case <-p.exited:
 	case <-time.After(2 * stepTime):
-		t.Fatalf("%s does not finish", p.name)
+		t.Fatalf("%s did not finish within %v", p.name, 2*stepTime)
 	}
 }
 

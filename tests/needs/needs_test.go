@@ -32,6 +32,8 @@ func TestAMissingProgramFailsInCIAndSkipsElsewhere(t *testing.T) {
 	}
 }
 
+// If neither the integration tests nor the long tests are enabled, Program fails the calling test even though the
+// program is installed.
 func TestOnlyIntegrationTestsMayNeedAProgram(t *testing.T) {
 	t.Setenv("HOLT_TEST_INTEGRATION", "")
 	t.Setenv("HOLT_TEST_LONG", "")

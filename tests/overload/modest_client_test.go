@@ -122,7 +122,8 @@ func (m *modestClient) follow(c *client.Client) {
 	}
 }
 
-// round renews the session, reads, writes and takes a lock. It also acts as a newcomer for one of the member's pools.
+// round renews the session, reads, writes and takes a lock. It then uses a new connection to open a session, read a
+// subtree, watch a znode or start a pipeline, in rotation.
 func (m *modestClient) round() error {
 	m.rounds++
 	c, n := m.session.Client(), m.rounds

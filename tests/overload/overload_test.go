@@ -47,8 +47,9 @@ var (
 // patience limits every wait. It allows for a heavily loaded machine.
 const patience = 5 * time.Minute
 
-// In each case, one client overloads a member in a different way. Five well-behaved clients see no rejection, the member
-// stays within its memory limit, and holt top lists the overloading client first.
+// In each case, one client overloads a member in a different way. Five well-behaved clients see no rejection, the
+// member stays within its memory limit, and holt top lists the overloading client first. If the client has filled the
+// storage quota, the member must also restart within the limit and accept writes again after a delete.
 func TestOneBuggyClientOnOneMember(t *testing.T) {
 	s := scaledDown
 	if harness.Long() {
@@ -179,13 +180,13 @@ func awaitCulprit(t *testing.T, cluster *harness.Cluster, b bug) {
 		out, status := holt(t, cluster.URLs(0), "top", "--json", "--sort", b.sort)
 		var report struct{ Clients []wire.Client }
 		if err := json.Unmarshal([]byte(out), &report); status != 0 || err != nil || len(report.Clients) == 0 {
-			t.Fatalf("holt top exited with status %d: %s", status, out)
+			t.Fatalf("holt top exited with status %d, want 0 and a JSON list of clients: %s", status, out)
 		}
 		if first := report.Clients[0]; first.Client == buggyAddress && (b.unthrottled || first.Rejections > 0) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("holt top does not name the buggy client: %+v", report.Clients)
+			t.Fatalf("holt top lists %+v, want %s first, with rejections if the bug must cause them", report.Clients, buggyAddress)
 		}
 	}
 }
@@ -228,14 +229,14 @@ func restartAndCleanUp(t *testing.T, m *harness.Member, s scale) {
 	}
 	out, status := holt(t, []string{m.URL}, "status")
 	if t.Logf("the restart used %d MiB", peak()>>20); status != 1 || !strings.Contains(out, "the state is full") {
-		t.Errorf("holt status exited with status %d and does not report the full state:\n%s", status, out)
+		t.Errorf("holt status exited with status %d, want 1 and a report that the state is full:\n%s", status, out)
 	}
 	data := []byte(megabyte[:300<<10])
 	if _, err := c.Put(t.Context(), "/more", data, client.Any()); !errors.Is(err, client.QuotaExceeded) {
 		t.Errorf("a write to the full tree returned %v, want quota_exceeded", err)
 	}
 	if out, status := holt(t, []string{m.URL}, "rm", "-r", "--batch", "/junk"); status != 0 {
-		t.Fatalf("holt rm exited with status %d: %s", status, out)
+		t.Fatalf("holt rm exited with status %d, want 0: %s", status, out)
 	}
 	if _, err := c.Put(t.Context(), "/more", data, client.Any()); err != nil {
 		t.Errorf("a write after the clean-up returned %v, want success", err)
@@ -259,7 +260,8 @@ func TestAnOversizedTransactionIsRejectedWithLittleCPUAndMemory(t *testing.T) {
 	}
 }
 
-// New data is rejected until a subtree has been deleted. Reads, locks and the session and quota subcommands keep working.
+// A member that restarts with a storage quota below the size of its data reports this in holt status, and rejects new
+// data until a subtree has been deleted. Reads, locks and the session and quota subcommands keep working.
 func TestAMemberAboveItsStorageQuotaStartsAndCanBeCleanedUp(t *testing.T) {
 	m := bin.NewMember(t, "a").Start().Ready()
 	bug{needsBig: true}.prepare(t, m.Client(), scaledDown)

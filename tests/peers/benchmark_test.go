@@ -26,11 +26,13 @@ func TestInvalidFlagsAreRejected(t *testing.T) {
 		"read":               "unexpected argument",
 	} {
 		if _, err := parseOptions(strings.Fields(args), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got error %v, want %q", args, err, want)
+			t.Errorf("parseOptions(%q) returned the error %v, want one that contains %q", args, err, want)
 		}
 	}
 }
 
+// By default, the benchmark selects the programs suite but not the long tree-write suite. -suite tree-write selects the
+// latter instead, and -suite default,tree-write selects both.
 func TestLongSuitesRunOnlyOnRequest(t *testing.T) {
 	for args, want := range map[string][2]bool{"": {true, false}, "-suite tree-write": {false, true}, "-suite default,tree-write": {true, true}} {
 		o, err := parseOptions(strings.Fields(args), io.Discard)
@@ -102,7 +104,7 @@ func TestLoadCountsErrorsAndReconnects(t *testing.T) {
 	err := load{operation: localRead, clients: 1}.run(&target{service: s, cluster: &cluster{members: []*member{self}}}, &result,
 		func() { <-conn.recovered })
 	if err != nil || result.errors.count != 1 || dials != 2 {
-		t.Errorf("got error %v, %d failed requests and %d connections, want nil, 1 and 2", err, result.errors.count, dials)
+		t.Errorf("run() = %v after %d failed requests and %d connections, want nil, 1 and 2", err, result.errors.count, dials)
 	}
 }
 

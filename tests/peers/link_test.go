@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// A link is the benchmark's TCP proxy that simulates network latency. Data that is echoed through it comes back
+// unchanged, and no sooner than the configured round-trip time.
 func TestALinkDelaysBothDirectionsAndKeepsTheData(t *testing.T) {
 	const roundTrip = 40 * time.Millisecond
 	sent := randomValue(5 * linkReadBytes)

@@ -26,8 +26,9 @@ func awaitTimeline(t *testing.T, m *harness.Member, texts ...string) (timeline w
 	return timeline
 }
 
-// Another team may not read the diagnosis timeline, which names files and sessions. It may read the load samples, which name
-// neither. The monitor group may read the timeline, and only the superuser's cluster report contains may_administer.
+// An ordinary user and an anonymous caller may not read the diagnosis timeline, which names another team's files and
+// sessions. The user may read the load samples, which name neither. The monitor group may read the timeline, and only
+// the superuser's cluster report contains may_administer.
 func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "payroll-backups")
@@ -80,7 +81,7 @@ func TestWithoutASuperuserTheTimelineHidesFileNamesOnceAnACLIsSet(t *testing.T) 
 	o.must("holt set --acl digest:" + rootDigest + ":cdrwa /payroll x")
 	for _, e := range awaitTimeline(t, m, "failed on a").Entries {
 		if strings.Contains(e.Summary, "payroll") {
-			t.Errorf("the entry %q names a file", e.Summary)
+			t.Errorf("after an ACL was set, the timeline has the entry %q, want no file names", e.Summary)
 		}
 	}
 }

@@ -99,7 +99,7 @@ func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.
 			m.Start().Ready()
 		}
 		if _, out := o.run("holt status --endpoints " + m.URL); !strings.Contains(out, fmt.Sprintf("of %d voters", i+1)) {
-			t.Errorf("%s is ready, but its status does not count it as a voter:\n%s", m.Name, out)
+			t.Errorf("%s is ready, but its status does not count it as a voter, want %d voters:\n%s", m.Name, i+1, out)
 		}
 	}
 	if out := o.must("curl -su root:root " + c.Members[0].URL + "/metrics"); !strings.Contains(out, `holt_http_logins_failed_total{why="wrong"} 1`+"\n") {
@@ -140,7 +140,8 @@ func TestTheResizeHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	o.must(hook("new", 503, 503, 503))
 }
 
-// The voter fails to register a new advertised address, but its peers still reach it at the old one.
+// A voter restarts with a new advertised Raft address on which nothing listens, and fails to register it. It becomes
+// ready all the same, because its peers still reach it at the address in the cluster's configuration.
 func TestAVoterThatServesAtItsRecordedAddressStaysReady(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)

@@ -37,7 +37,8 @@ func configRelease(n, keys int) string {
 	return b.String()
 }
 
-// A release is a configuration of 1,500 keys that one holt apply writes. holt export must never show a part of one.
+// A release is a configuration of 1,500 keys that one holt apply writes. While releases are applied and the leader is
+// killed four times, holt export keeps seeing new releases and never prints a part of one or a mix of two.
 func TestReadersSeeWholeReleasesWhileTheLeaderIsKilled(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -106,6 +107,8 @@ http:
           - url: %s
 `
 
+// Traefik reads a routing configuration that holt apply wrote, through its ZooKeeper provider, and forwards a request
+// accordingly. It picks up a second, changed configuration without a restart.
 func TestTraefikServesARouteFromAnAppliedFile(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -138,7 +138,7 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 		after := fmt.Sprint(o.list(location))
 		for _, b := range before {
 			if !strings.Contains(after, b.File) {
-				t.Fatalf("the new cluster deleted %s", b.File)
+				t.Fatalf("the new cluster deleted the earlier backup %s, want it kept", b.File)
 			}
 		}
 		restore := "holt snapshot restore " + newest.File + " --identity key.txt --replace"
@@ -222,7 +222,7 @@ func TestMemoryStaysFlatWhileAMillionZnodesAreUploaded(t *testing.T) {
 	idle := m.Metric("go_memstats_heap_alloc_bytes")
 	t.Logf("the heap peaked at %.0f MiB during the upload, and is %.0f MiB afterwards: %s", peak/(1<<20), idle/(1<<20), o.must("holt snapshot ls "+location))
 	if peak > idle+64<<20 {
-		t.Error("the heap grew by more than 64 MiB for a backup of over 256 MiB")
+		t.Errorf("the heap peaked at %.0f MiB during the upload, want at most 64 MiB more than the %.0f MiB afterwards", peak/(1<<20), idle/(1<<20))
 	}
 }
 

@@ -419,7 +419,7 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 			return n <= 2 && strings.Contains(name, fmt.Sprintf("holt-%020d-", w.Zxid))
 		})
 	}
-	harness.Eventually(t, endTime, "no more than two are kept", func() bool { _, n := newest(); return n == 2 })
+	harness.Eventually(t, endTime, "exactly two backups are kept", func() bool { _, n := newest(); return n == 2 })
 	name, _ := newest()
 	runSnapshot(t, 0, "verify", name)
 	if s := readBackup(t, name); s.Tree.Get(znode.MustPath("/a")).Data() != "3" {
@@ -431,7 +431,8 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 	}
 }
 
-// holt doctor reports failing backups until the directory can be created. The member then writes a backup.
+// A member that already has data starts even if it cannot create HOLT_BACKUP_DIR, and holt doctor reports that its
+// backups fail. Once the directory can be created, the finding clears and the member writes a backup.
 func TestAMemberWithDataStartsWithoutItsBackupDirectory(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
@@ -495,7 +496,7 @@ func TestARestoreReinstatesOrWarnsAboutRemovedPolicies(t *testing.T) {
 		t.Errorf("with --keep-access, there is no warning about /teams/pay:\n%s", out)
 	}
 	if out := o.must(restore); !strings.Contains(out, "warning: /teams/ads ") || !strings.Contains(out, "restored the policy of /teams/pay") {
-		t.Errorf("want a warning about /teams/ads and a note about /teams/pay:\n%s", out)
+		t.Errorf("the restore printed:\n%s\nwant a warning about /teams/ads and a note that the policy of /teams/pay was restored", out)
 	}
 	if status := m.Restart().Ready().Status("/v1/znodes/teams/pay/secret"); status != http.StatusForbidden {
 		t.Errorf("an anonymous read of the secret has the status %d, want 403", status)
@@ -505,8 +506,9 @@ func TestARestoreReinstatesOrWarnsAboutRemovedPolicies(t *testing.T) {
 	}
 }
 
-// With HOLT_AWAIT_DATA, users, policies and quotas can be managed, but reads get 503 and no backup file is written until
-// a restore. This matters because the Helm chart applies the access file before the data can be restored.
+// With HOLT_AWAIT_DATA, users, policies and quotas can be managed before a restore. Until then, reads get 503, no
+// scheduled backup is written, and holt snapshot save --force does not overwrite a file with the empty tree. This
+// matters because the Helm chart applies the access file before the data can be restored.
 func TestAClusterThatAwaitsDataCanBeAdministered(t *testing.T) {
 	t.Parallel()
 	m, backups := bin.NewMember(t, "m1"), t.TempDir()
@@ -516,7 +518,7 @@ func TestAClusterThatAwaitsDataCanBeAdministered(t *testing.T) {
 	o.must(`echo root >password && holt user add ann --new-password-file password && holt policy set /app user:ann:r &&
 		holt quota set /app --count 10 && holt access export >access.yaml && holt policy rm /app && holt access apply access.yaml && holt status`)
 	if refused := m.Sum(`holt_http_requests_total\{.*route="/v1/.*status="503"\}`); refused != 0 {
-		t.Errorf("the subcommands sent %v requests that were refused", refused)
+		t.Errorf("the subcommands sent %v requests that were refused with 503, want none", refused)
 	}
 	if _, out := o.run("holt doctor"); !strings.Contains(out, "awaiting data") {
 		t.Errorf("holt doctor does not say that the cluster is awaiting data:\n%s", out)

@@ -100,6 +100,8 @@ func TestTimePassesAgainInDataFromTheFuture(t *testing.T) {
 	}
 }
 
+// The leader's clock is 30 days ahead of the other two members' clocks. The mtime of a znode that it writes is not in
+// the future.
 func TestALeaderWithAWrongClockUsesTheMajoritysTime(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -139,7 +139,7 @@ func TestALeaderTransfersLeadershipOnSIGTERM(t *testing.T) {
 		slowest := time.Duration(l.slowest.Load())
 		t.Logf("%s was stopped: no write took longer than %v", leader.Name, slowest.Round(time.Millisecond))
 		if slowest > heartbeat*3/4 {
-			t.Errorf("a write took %v while the leader was stopped: it waited for an election", slowest)
+			t.Errorf("a write took %v while the leader shut down, want at most %v, which rules out an election timeout", slowest, heartbeat*3/4)
 		}
 		leader.Start().Ready()
 	}
@@ -170,7 +170,8 @@ func TestTheFirstWriteAfterALeaderKillSucceeds(t *testing.T) {
 	}
 }
 
-// The member stays live but is not ready. Writes and linearizable reads work again when a second member returns.
+// After two of three members are killed, the third is live but not ready. It serves local reads, and fails writes and
+// linearizable reads until a second member returns.
 func TestAMemberWithoutAQuorumServesOnlyLocalReads(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_WRITE_WAIT": "2s"}).Start()

@@ -21,7 +21,7 @@ func copyOf(t *testing.T, m *harness.Member) *harness.Member {
 	return clone
 }
 
-// awaitRefusal waits until m has found that holder has its seat.
+// awaitRefusal waits until m logs that holder is running as the same member, and checks that m is not ready.
 func awaitRefusal(t *testing.T, m, holder *harness.Member) {
 	t.Helper()
 	harness.Eventually(t, harness.ReadyTime, "the process reports the holder of its seat", func() bool {
@@ -66,7 +66,7 @@ func TestCopiesOfAllMembersLeaveTheClusterAlone(t *testing.T) {
 	separate := clones[0]
 	separate.Kill()
 	if status, out := holt(t, "recover", "--data-dir", separate.Dir, "--yes"); status != 0 {
-		t.Fatalf("holt recover exited with status %d: %s", status, out)
+		t.Fatalf("holt recover exited with status %d, want 0: %s", status, out)
 	}
 	awaitWrite(t, separate.Start().Ready(), "/rehearsal")
 	wantVotersAtOwnAddresses(t, c)
@@ -75,6 +75,8 @@ func TestCopiesOfAllMembersLeaveTheClusterAlone(t *testing.T) {
 	}
 }
 
+// After a member has been replaced, the old server starts again with its old data at a new address. It logs that
+// another process runs as that member and does not become ready, and the replacement remains a voter.
 func TestAReplacedMachineAtANewAddressDoesNotEvictItsReplacement(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -145,13 +147,13 @@ func TestAMemberStopsWhenTheOthersAreRolledBack(t *testing.T) {
 		return err == nil && now.Term > before.Term+1
 	})
 	if status := witness.Start().Exit(endTime); status != 8 || !witness.Log.Has("contradicts", "keep the data directory") {
-		t.Fatalf("exit status %d, want 8 and the advice to keep the directory", status)
+		t.Fatalf("the member that was not rolled back exited with status %d, want 8 and the advice to keep its data directory", status)
 	}
 	if status := witness.Start().Exit(endTime); status != 8 {
-		t.Fatalf("exit status %d after a restart, want 8", status)
+		t.Fatalf("at its second start, the member exited with status %d, want 8", status)
 	}
 	if status, out := holt(t, "recover", "--data-dir", witness.Dir, "--yes"); status != 0 {
-		t.Fatalf("holt recover exited with status %d: %s", status, out)
+		t.Fatalf("holt recover exited with status %d, want 0: %s", status, out)
 	}
 	if status := witness.Start().Ready().Status("/v1/znodes/lost"); status != 200 {
 		t.Errorf("the recovered member responds with %d for the lost write, want 200", status)

@@ -46,7 +46,9 @@ func relayPeers(t *testing.T, c *harness.Cluster, relayFor func(*harness.Member)
 	}
 }
 
-// The write is damaged once on its way to each member: as a forwarded command, and in an append to each follower.
+// A proxy flips a bit of a write once on its way to each member: in the command that a follower forwards to the leader,
+// and in an append to each follower. The write still succeeds, every member has the original value, and the follower
+// logs that a message was damaged in the network.
 func TestABitThatFlipsBetweenMembersIsNotStored(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)

@@ -39,7 +39,7 @@ func TestChecksumsSurviveAReturnToThePreviousRelease(t *testing.T) {
 		for _, m := range c.Members {
 			m.Kill()
 			if status, out := holt(t, "check", m.Dir); status != 0 {
-				t.Fatalf("after round %d, holt check exits with status %d: %s", rounds, status, out)
+				t.Fatalf("after round %d, holt check exited with status %d, want 0: %s", rounds, status, out)
 			}
 		}
 	}

@@ -46,7 +46,9 @@ func stoppedMemberWithData(t *testing.T, name string) *harness.Member {
 // marker is znode data that tests can search for in a member's files.
 const marker = "a sentence that is in one entry alone"
 
-// The member exits with a message that names the directory, the damage and the remedy. Its files keep their sizes.
+// In each case, the log, the journal or the identity file is missing, corrupt or taken from another member. The member
+// exits with the status for storage errors and a message that names the directory, the damage and the remedy. It prints
+// no stack trace, and its files keep their sizes.
 func TestAMemberRefusesADamagedDataDirectory(t *testing.T) {
 	t.Parallel()
 	original, other := stoppedMemberWithData(t, "model"), stoppedMemberWithData(t, "other")
@@ -110,6 +112,8 @@ func TestTheUndamagedCopyStarts(t *testing.T) {
 	}
 }
 
+// One byte of a znode's data is changed in raft.db. The member neither serves the znode nor becomes ready, and exits
+// with the status for storage errors and a suggested remedy.
 func TestOneFlippedByteInAnEntryIsNeverServed(t *testing.T) {
 	t.Parallel()
 	m := stoppedMemberWithData(t, "flipped")
@@ -127,7 +131,7 @@ func TestOneFlippedByteInAnEntryIsNeverServed(t *testing.T) {
 	m.Start()
 	for !m.Ended() {
 		if status, _, body := m.Get("/v1/znodes/marked"); status == http.StatusOK {
-			t.Fatalf("wrong data is served: %q", body)
+			t.Fatalf("the member with the damaged log served /marked as %q, want no successful read", body)
 		}
 		if m.Status("/readyz") == http.StatusOK {
 			t.Fatal("the member is ready on a damaged log")

@@ -176,7 +176,7 @@ func deploy(tb testing.TB, size int, followMembers bool) float64 {
 			})
 		})
 		if expired := total(`holt_sessions_ended_total\{reason="expired"\}`); expired > 0 {
-			tb.Errorf("the members count %v expired sessions", expired)
+			tb.Errorf("the members count %v expired sessions, want none", expired)
 		}
 	}
 

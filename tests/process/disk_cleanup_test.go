@@ -27,7 +27,7 @@ func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 	c := m.Client()
 	n, err := fillNoise(t.Context(), c, 0, 10_000)
 	if !errors.Is(err, client.DiskFull) {
-		t.Fatalf("after %d writes: %v, want disk_full", n, err)
+		t.Fatalf("filling the disk stopped after %d writes with the error %v, want disk_full", n, err)
 	}
 	t.Logf("disk_full after %d writes", n)
 	// The disk cannot hold the znodes of all rounds. Space is freed in steps, so a write may have to wait.

@@ -50,7 +50,7 @@ func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 	ballast := filepath.Join(m.Disk(), "ballast")
 	write(t, ballast, make([]byte, smallBallast))
 	if again, err := fill(t.Context(), c, 100_000); !errors.Is(err, client.DiskFull) {
-		t.Fatalf("after %d writes: %v, want disk_full", again, err)
+		t.Fatalf("with the ballast on the disk, %d writes ended with the error %v, want disk_full", again, err)
 	}
 	_, err = c.Put(t.Context(), "/fill0", fillData(0), client.Any())
 	var e *client.Error
@@ -64,7 +64,7 @@ func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 		}
 	}
 	if _, err := c.Create(t.Context(), "/more", nil, client.Persistent); !errors.Is(err, client.DiskFull) {
-		t.Errorf("Create() = %v, want disk_full", err)
+		t.Errorf("Create() on the full disk = %v, want disk_full", err)
 	}
 	if _, err := c.Delete(t.Context(), "/fill0", client.Any()); err != nil {
 		t.Errorf("Delete() on the full disk = %v, want success", err)

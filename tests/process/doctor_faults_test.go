@@ -36,7 +36,7 @@ func TestDoctorGuidesThroughDifferingStates(t *testing.T) {
 	o.awaitSuccess("holt set /a " + damagedValue)
 	f := o.awaitFinding(wire.Critical, "digest", "no majority agrees")
 	if level := o.member.Sum(`holt_diagnosis_level\{check="digest"\}`); level != 3 {
-		t.Errorf("holt_diagnosis_level = %v, want 3", level)
+		t.Errorf("while the states differ, holt_diagnosis_level of the digest check = %v, want 3", level)
 	}
 
 	o.must(o.advised(f, "holt doctor --bundle") + "; tar xzOf holt-bundle.tar.gz | grep -a 'there is no majority'")
@@ -47,10 +47,12 @@ func TestDoctorGuidesThroughDifferingStates(t *testing.T) {
 		t.Errorf("/a = %q after the restore, want the value in the backup", got)
 	}
 	if level := o.member.Sum(`holt_diagnosis_level\{check="digest"\}`); level != 0 {
-		t.Errorf("holt_diagnosis_level = %v, want 0", level)
+		t.Errorf("after the restore, holt_diagnosis_level of the digest check = %v, want 0", level)
 	}
 }
 
+// holt doctor warns about a follower that is slowed down until it is more than five seconds behind, and the holt status
+// command that it advises shows the lag. The warning clears when the follower is fast again.
 func TestDoctorReportsALaggingMember(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -67,6 +69,9 @@ func TestDoctorReportsALaggingMember(t *testing.T) {
 	l.end()
 }
 
+// holt doctor warns about a restarted follower that is slow to catch up on 3,000 missed writes. The holt status command
+// that it advises fails and names the follower. Once the follower is fast again, that command succeeds and the warning
+// clears.
 func TestDoctorReportsAMemberThatHasNotCaughtUp(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -123,6 +128,8 @@ func TestDoctorShowsBothSidesOfAPartition(t *testing.T) {
 	newOnCall(t, isolated).awaitCleared("quorum", "member_unreachable", "member_sick")
 }
 
+// holt doctor warns that one member's clock is hours behind, whether it asks that member or another one. The warning
+// clears when the clock is corrected.
 func TestDoctorReportsClockSkew(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -137,6 +144,8 @@ func TestDoctorReportsClockSkew(t *testing.T) {
 	}
 }
 
+// After five leadership transfers, holt doctor warns about frequent elections and advises holt status, which shows the
+// members' uptimes. The warning clears ten minutes later.
 func TestDoctorReportsFrequentElections(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -153,6 +162,8 @@ func TestDoctorReportsFrequentElections(t *testing.T) {
 	o.awaitCleared("frequent_elections")
 }
 
+// After twelve sessions expire, holt doctor warns and advises holt session ls, which lists a session that was opened
+// afterwards. The warning has cleared six minutes later.
 func TestDoctorReportsThatManySessionsHaveExpired(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -162,7 +173,7 @@ func TestDoctorReportsThatManySessionsHaveExpired(t *testing.T) {
 	f := o.awaitFinding(wire.Warning, "session_expiry", "sessions expired in the last 5 minutes")
 	o.must("holt session open --session-timeout 5m --session-name returned")
 	if out := o.must(o.advised(f, "holt session ls")); !strings.Contains(out, "returned") {
-		t.Errorf("the list lacks the client that has returned:\n%s", out)
+		t.Errorf("holt session ls lacks the new session named \"returned\":\n%s", out)
 	}
 	skipTime(t, c, 6*time.Minute)
 	o.awaitCleared("session_expiry")
@@ -184,6 +195,8 @@ func TestDoctorAdvisesThePromotionOfAnObserver(t *testing.T) {
 	o.awaitCleared("fault_tolerance")
 }
 
+// While a member's fsync calls hang, holt doctor reports the critical cause disk_stalled. When the calls return, the
+// finding clears and writes succeed again.
 func TestDoctorReportsAHungDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

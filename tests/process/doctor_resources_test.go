@@ -20,6 +20,8 @@ import (
 	"holt/tests/tier"
 )
 
+// When a file replaces the backup directory, holt doctor and the task's metric report that backups fail, and the
+// advised holt snapshot save works. Once the directory is back, both reports clear and the scheduled backups resume.
 func TestDoctorReportsFailingBackups(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -57,6 +59,8 @@ func ageCertificate(t *testing.T, dir, name string, left time.Duration) {
 	write(t, filepath.Join(dir, name+".crt"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
+// holt doctor warns when the client and peer certificates have five days left, and the finding is critical with an hour
+// left. The holt certs command that it advises clears the finding without a restart.
 func TestDoctorReportsExpiringCertificates(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -93,13 +97,15 @@ func TestDoctorAndMetricsReportAnExpiringCAInTheChain(t *testing.T) {
 	o.awaitFinding(wire.Critical, "certificate", "in the chain of HOLT_TLS_CERT of a expires in")
 	const labels = `{of="certificate",use="clients"}`
 	if left := time.Until(time.Unix(int64(m.Metric("holt_certificate_expiry_timestamp_seconds"+labels)), 0)); left > time.Hour {
-		t.Errorf("the metric says that %v are left, want at most an hour", left)
+		t.Errorf("the expiry metric says that the chain expires in %v, want at most the hour that the CA has left", left)
 	}
 	if days := m.Metric("holt_certificate_lifetime_seconds"+labels) / 86400; days < 89 || days > 91 {
 		t.Errorf("the metric gives a lifetime of %.1f days, want 90", days)
 	}
 }
 
+// holt doctor warns when the free space nears HOLT_DISK_RESERVE, while writes still succeed. Below the reserve, the
+// finding is critical. It clears when space is freed.
 func TestDoctorReportsAFillingDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -119,6 +125,7 @@ func TestDoctorReportsAFillingDisk(t *testing.T) {
 	o.must("holt set /a 2")
 }
 
+// holt doctor warns about a member whose syncs take 150 ms. The warning is gone after a restart without that delay.
 func TestDoctorReportsASlowDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -172,12 +179,14 @@ func TestDoctorReportsQuotas(t *testing.T) {
 	o.must("for i in $(seq 12); do holt quota set /q$i --bytes 1 && holt set /q$i xx || exit; done")
 	f = o.awaitFinding(wire.Warning, "quota", "omits 2 more quotas")
 	if out := o.must(o.advised(f, "holt quota ls")); strings.Count(out, "/q") != 12 {
-		t.Errorf("the list does not have all quotas:\n%s", out)
+		t.Errorf("holt quota ls printed:\n%s\nwant all 12 quotas from /q1 to /q12", out)
 	}
 	o.must("for i in $(seq 12); do holt rm /q$i || exit; done")
 	o.awaitCleared("quota")
 }
 
+// When a client opens more streams than HOLT_MAX_STREAMS allows, holt doctor warns and names its address, and the
+// advised holt top mentions streams. The warning clears after the client closes them.
 func TestDoctorReportsThrottledClients(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -195,7 +204,7 @@ func TestDoctorReportsThrottledClients(t *testing.T) {
 	}
 	f := o.awaitFinding(wire.Warning, "throttled_clients", "mostly those of 127.")
 	if out := o.must(o.advised(f, "holt top")); !strings.Contains(out, "streams") {
-		t.Errorf("holt top does not name the pool:\n%s", out)
+		t.Errorf("holt top printed:\n%s\nwant it to name streams as the exhausted resource", out)
 	}
 	for _, res := range streams {
 		res.Body.Close()
@@ -203,8 +212,9 @@ func TestDoctorReportsThrottledClients(t *testing.T) {
 	o.awaitCleared("throttled_clients")
 }
 
-// holt doctor warns of a member that accepts anonymous clients from the network, until it has a superuser.
-// The member listens on all interfaces of a network namespace that has only loopback.
+// holt doctor warns of a member that accepts anonymous clients from the network. The warning becomes a note once there is
+// a superuser, and disappears once logins are required. The member listens on all interfaces of a network namespace that
+// has only loopback.
 func TestDoctorReportsAnOpenCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

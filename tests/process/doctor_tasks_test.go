@@ -80,7 +80,8 @@ func TestDoctorReportsTasksThatFailOnBrokenFiles(t *testing.T) {
 	}
 }
 
-// Three kills cause a finding, which a graceful restart clears. The timeline lists every start and crash.
+// After a member has been killed and restarted three times, holt doctor warns about the restarts. A graceful restart
+// clears the warning. The diagnosis timeline lists all five starts and the three crashes.
 func TestDoctorReportsACrashLoop(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -109,8 +110,8 @@ func TestDoctorReportsFollowersThatCannotReachEachOther(t *testing.T) {
 	o.awaitCleared("task_failing")
 }
 
-// Two of three members restart with empty data directories. The finding advises holt recover, and clears when the
-// directories return.
+// Two of three members restart with empty data directories. holt doctor warns that too many directories are new, and
+// advises holt recover. The warning clears when the members restart with their original directories.
 func TestDoctorReportsTooManyNewDirectories(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -179,7 +180,7 @@ func TestMemberDoesNotWaitForItsOutput(t *testing.T) {
 	m.Signal(syscall.SIGHUP) // The member logs this signal.
 	o.awaitFinding(wire.Warning, "task_failing", "standard error does not accept them: write /dev/stderr: broken pipe")
 	if got := m.Metric("holt_log_lines_dropped_total"); got == 0 {
-		t.Error("no dropped line was counted")
+		t.Error("after the pipe broke, holt_log_lines_dropped_total = 0, want more")
 	}
 
 	m.Kill()

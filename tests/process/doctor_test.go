@@ -34,7 +34,7 @@ func newOnCall(t *testing.T, m *harness.Member) *onCall {
 	return &onCall{o, m}
 }
 
-// findings returns the response of the route.
+// findings returns the findings of GET /v1/diagnosis.
 func (o *onCall) findings() []wire.Finding {
 	o.t.Helper()
 	var d wire.Diagnosis
@@ -45,7 +45,8 @@ func (o *onCall) findings() []wire.Finding {
 	return d.Findings
 }
 
-// awaitFinding waits until both the route and holt doctor report a finding of the check whose summary contains text.
+// awaitFinding waits until both GET /v1/diagnosis and holt doctor report a finding of the check whose summary contains
+// text.
 func (o *onCall) awaitFinding(severity wire.Severity, check, text string) (found wire.Finding) {
 	o.t.Helper()
 	harness.Eventually(o.t, harness.SettleTime, fmt.Sprintf("the %s finding %s with %q is reported", severity, check, text), func() bool {
@@ -62,13 +63,13 @@ func (o *onCall) awaitFinding(severity wire.Severity, check, text string) (found
 			strings.Contains(out, text) && strings.Contains(out, "next: "+found.Action)
 	})
 	if found.Action == "" || found.Since.IsZero() || found.Since.After(time.Now()) {
-		o.t.Errorf("the finding lacks an action or a beginning: %+v", found)
+		o.t.Errorf("the finding is %+v, want an action and a start time that is not in the future", found)
 	}
 	return found
 }
 
-// awaitCleared waits until neither the route nor holt doctor warns of any of the checks. It ignores the other checks, because a
-// busy machine can have a slow disk or frequent elections.
+// awaitCleared waits until neither GET /v1/diagnosis nor holt doctor warns of any of the checks. It ignores the other checks,
+// because a busy machine can have a slow disk or frequent elections.
 func (o *onCall) awaitCleared(checks ...string) {
 	o.t.Helper()
 	harness.Eventually(o.t, harness.SettleTime, fmt.Sprint(checks, " are no longer reported"), func() bool {
@@ -144,8 +145,8 @@ func TestARemovedMemberDoesNotReportALostLeader(t *testing.T) {
 }
 
 // With two of three members dead, holt doctor reports the lost quorum and saves a bundle, even after the survivor
-// restarts. If logins are required, a monitoring user's token works only until that restart, but the superuser still can
-// log in.
+// restarts. If logins are required, a monitoring user's token works only until that restart, but the superuser can
+// still log in. The findings clear when the two members return.
 func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -192,8 +193,9 @@ func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// The routine errors of a ZooKeeper lock recipe are counted as expected results, not as failures. The test does not run
-// in parallel, because the others would make the disk slow.
+// During 15 seconds of writes and ZooKeeper locks, holt doctor has no warning on any member. The metrics count the
+// routine errors of the lock recipe as expected results, not as failures. The test does not run in parallel, because
+// the others would make the disk slow.
 func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 	tier.Long(t)
 	c := zktest.Start(t, bin, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144", "HOLT_DIGEST_EVERY": "1s"})
@@ -220,7 +222,7 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 	for _, m := range c.Members {
 		expected += m.Sum(`holt_zookeeper_errors_total\{class="expected".*`)
 		if n := m.Sum(failures); n != 0 {
-			t.Errorf("member %s has counted %v failures of ZooKeeper clients", m.Name, n)
+			t.Errorf("member %s has counted %v failures of ZooKeeper clients, want none", m.Name, n)
 		}
 	}
 	if expected == 0 {
@@ -252,6 +254,8 @@ func TestDoctorGuidesThroughAnUpgrade(t *testing.T) {
 	o.awaitCleared("upgrade_held")
 }
 
+// One of three members has other values for six settings that should be the same everywhere. holt doctor names each
+// setting and groups the two members that agree. The warnings clear when the third restarts with the same values.
 func TestDoctorReportsDifferingSettings(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -270,7 +274,7 @@ func TestDoctorReportsDifferingSettings(t *testing.T) {
 	o := newOnCall(t, c.Members[0])
 	for variable := range differences {
 		if f := o.awaitFinding(wire.Warning, "settings", variable); !strings.Contains(f.Summary, "on a and b") {
-			t.Errorf("the summary does not group the members: %s", f.Summary)
+			t.Errorf("the summary for %s is %q, want it to group the agreeing members as \"on a and b\"", variable, f.Summary)
 		}
 		delete(odd.Env, variable)
 	}
@@ -278,8 +282,9 @@ func TestDoctorReportsDifferingSettings(t *testing.T) {
 	o.awaitCleared("settings", "member_unreachable")
 }
 
-// Given several endpoints, holt doctor tells a member with the wrong peer secret from a dead one, and notices endpoints
-// of different clusters.
+// Given all endpoints, holt doctor recognizes that a member with the wrong peer secret is running rather than dead.
+// After that member is wiped and starts a cluster of its own, it reports that the endpoints belong to different
+// clusters. It suggests holt recover in neither case.
 func TestDoctorComparesTheEndpoints(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -295,7 +300,7 @@ func TestDoctorComparesTheEndpoints(t *testing.T) {
 		})
 		t.Log(out)
 		if strings.Contains(out, "holt recover") {
-			t.Error("holt doctor suggests a recovery")
+			t.Error("holt doctor suggests holt recover, although the cluster still has a quorum")
 		}
 		return out
 	}
@@ -304,7 +309,7 @@ func TestDoctorComparesTheEndpoints(t *testing.T) {
 	odd.Restart().Listening()
 	await([]string{odd.URL}, "the same secret")
 	if out := await(c.URLs(0), "a is running", "the same secret", "only 2 of 3 voters work"); strings.Contains(out, "start holt") {
-		t.Error("holt doctor takes a running member for dead")
+		t.Errorf("holt doctor advises starting a member that is already running:\n%s", out)
 	}
 	harness.Eventually(t, harness.SettleTime, "the timeline has the loss of the quorum", func() bool {
 		_, _, timeline := odd.Get("/v1/diagnosis/timeline")

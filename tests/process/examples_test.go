@@ -61,7 +61,7 @@ func runManual(t *testing.T, run func(t *testing.T, page, dir, setUp string, ste
 		})
 	}
 	if commands < 100 {
-		t.Errorf("found only %d commands in the manual", commands)
+		t.Errorf("found only %d commands in the manual, want at least 100", commands)
 	}
 }
 

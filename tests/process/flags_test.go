@@ -29,7 +29,7 @@ func TestEveryFlagInTheManualExists(t *testing.T) {
 		for _, f := range flag.FindAllString(text, -1) {
 			checked++
 			if !regexp.MustCompile(f + `\b`).MatchString(help) {
-				t.Errorf("%s: holt %s has no %s", page, strings.Join(subcommands, ", "), f)
+				t.Errorf("%s mentions a flag that is missing from the help of holt %s: %s", page, strings.Join(subcommands, ", "), f)
 			}
 		}
 	}

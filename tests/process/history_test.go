@@ -16,8 +16,8 @@ import (
 	"holt/tests/harness"
 )
 
-// A user deletes 5,000 znodes by mistake. After every member has been killed, an operator identifies the user, and
-// restores the subtree with its ACLs in one step.
+// A user deletes 5,000 znodes by mistake. Even after all members have been killed and restarted, holt history names
+// that user. One holt revert restores the subtree with its ACLs, and leaves a later write elsewhere unchanged.
 func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest}).Start()
 	password, export := filepath.Join(t.TempDir(), "password"), filepath.Join(t.TempDir(), "export")
@@ -52,7 +52,7 @@ func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 	listed := as("root", "history", "/app", "--consistency", "linearizable")
 	deletion := regexp.MustCompile(`(?m)^(\d+) +\S+ +delete +0 +bob +127\.\S+ +/app$`).FindStringSubmatch(listed)
 	if deletion == nil {
-		t.Fatalf("the history does not name bob:\n%s", listed)
+		t.Fatalf("holt history printed:\n%s\nwant a deletion of /app by bob", listed)
 	}
 	zxid, _ := strconv.Atoi(deletion[1])
 	if out := as("root", "revert", "/app", "-R", "--to", strconv.Itoa(zxid-1)); !strings.HasPrefix(out, "5000 created") {
@@ -72,8 +72,10 @@ func awaitHistory(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// No member serves the history until all support it, and older states stay unavailable. The long variant upgrades from
-// the released binary. The short one restarts each member without HOLT_HISTORY_BYTES=0.
+// During a rolling upgrade, no member serves the history of znodes until all members support it. Afterwards, new
+// changes can be listed and read at their zxids, but a read at a zxid from before the upgrade fails with
+// history_expired. The long variant upgrades from the released binary. The short one starts with HOLT_HISTORY_BYTES=0,
+// and removes that setting from one member at a time.
 func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 	first := bin
 	if harness.Long() {
@@ -101,7 +103,7 @@ func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 	}
 	early := put(c.Members[0], "early")
 	for _, m := range c.Members {
-		for _, other := range c.Members { // An old member stops if an author reaches its log.
+		for _, other := range c.Members { // An old member would exit on a log entry that records its author.
 			put(other, "mixed")
 			if _, err := other.Client().History(t.Context(), "/config", client.HistoryQuery{}); !errors.Is(err, client.HistoryExpired) && !errors.Is(err, client.NoRoute) {
 				t.Fatalf("History() on %s before the last upgrade = %v, want history_expired or no_route", other.Name, err)

@@ -148,7 +148,7 @@ func TestThousandsOfStreams(t *testing.T) {
 		t.Errorf("%d of %d streams delivered the event, want all", received, n)
 	}
 	if memory > float64(n*streamMemory) {
-		t.Errorf("%.0f bytes of memory for a stream, want at most %d", memory/float64(n), streamMemory)
+		t.Errorf("each stream uses %.0f bytes of memory, want at most %d", memory/float64(n), streamMemory)
 	}
 	for _, c := range all {
 		c.Close()

@@ -135,7 +135,7 @@ func (a attack) run(addr string, limits time.Duration) error {
 		return fmt.Errorf("no response after %v: %w", time.Since(begun), err)
 	}
 	if res.StatusCode != a.status {
-		return fmt.Errorf("status %d, want %d", res.StatusCode, a.status)
+		return fmt.Errorf("the response has status %d, want %d", res.StatusCode, a.status)
 	}
 	_, _ = io.Copy(io.Discard, res.Body)
 	err = a.checkClosed(io.Copy(io.Discard, r))

@@ -96,6 +96,8 @@ func TestMarkdownRendersTheCommandAndTheResultTables(t *testing.T) {
 	}
 }
 
+// A report that is decoded from the saved results.json renders exactly the saved results.md, and still reports that a
+// measurement failed.
 func TestJSONHoldsEverythingInTheTables(t *testing.T) {
 	dir := t.TempDir()
 	if err := sampleReport().Save(dir); err != nil {
