@@ -106,7 +106,7 @@ func TestAllMembersShowEachElectionOnceAndAtItsTime(t *testing.T) {
 		c.Crash(first)
 		second := c.WaitLeader(first)
 		time.Sleep(time.Minute)
-		c.Start(first) // It has forgotten everything, and learns of the second leader a minute late.
+		c.Start(first) // The member has lost its timeline, and learns of the second leader a minute late.
 		time.Sleep(15 * time.Second)
 		for member := range c.Len() {
 			entries := c.collectors[member].Load().Timeline(c.t.Context(), true).Entries
@@ -173,6 +173,8 @@ func TestASurvivingMemberKeepsTheEventsAndSamplesOfUnreachableMembers(t *testing
 	})
 }
 
+// A member crashes and restarts 33 seconds later with a clock that is an hour ahead. As both it and a peer report them,
+// its request rates show a gap, one partial interval and then the full rate, but never a higher rate.
 func TestARestartLeavesAGapAndNoSpikeInAMembersLoadSamples(t *testing.T) {
 	observe(t, func(c *observedCluster) {
 		c.Crash(2)

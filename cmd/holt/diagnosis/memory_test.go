@@ -86,6 +86,8 @@ func TestConsecutiveBackupsShareATimelineEventWhosePathsArePrivate(t *testing.T)
 	})
 }
 
+// The timeline limits each kind of event separately. After 1000 elections, it holds the newest maxEventsOfKind of them
+// and still has the older event for the member's start.
 func TestTheTimelineKeepsOnlyTheNewestElectionsAndDropsNoOtherEventForThem(t *testing.T) {
 	m := NewMemory("a", time.Now)
 	m.Started("v1")

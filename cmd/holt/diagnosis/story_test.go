@@ -132,6 +132,8 @@ func TestFindingsTrackTheLossAndReturnOfTheQuorum(t *testing.T) {
 	})
 }
 
+// After one of three voters is demoted to an observer, the Doctor gives a fault_tolerance warning that advises
+// promoting that observer. The promotion clears the warning.
 func TestTwoVotersAreAWarningUntilAnObserverIsPromoted(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, observer := c.Leader(), c.Followers()[0]
@@ -149,6 +151,8 @@ func TestTwoVotersAreAWarningUntilAnObserverIsPromoted(t *testing.T) {
 	})
 }
 
+// Both the leader and the follower whose disk has stalled report member_sick, with the cause disk_stalled, and warn
+// about the fault tolerance. The leader's findings disappear when the disk recovers.
 func TestAMemberWithAStalledDiskIsReportedUntilTheDiskRecovers(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, sick := c.Leader(), c.Followers()[0]
@@ -220,7 +224,8 @@ func TestFindingsTrackEachStageOfAnUpgrade(t *testing.T) {
 	})
 }
 
-// The finding appears when the eleventh session expires, and is gone five minutes later. Closed sessions do not count.
+// The session_expiry warning appears when the eleventh session expires, and is gone five minutes later. Closed sessions
+// do not count.
 func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
 	tier.Slow(t)
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
@@ -244,6 +249,7 @@ func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
 	})
 }
 
+// After the context of Doctor.Run is cancelled, Diagnose returns instead of waiting until its own deadline.
 func TestADoctorThatStopsLeavesNoCallerWaiting(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		doctor := diagnosis.NewDoctor(c.Node(0), time.Now)

@@ -26,6 +26,8 @@ func putZnode(t *testing.T, addr, path string) {
 	res.Body.Close()
 }
 
+// After the audit log has been renamed, the member creates a new file with mode 0600 without needing a signal. Once the
+// member has exited, that file contains only the record of the write that followed the rename.
 func TestAuditLogIsReopenedAfterARenameAndFlushedAtShutdown(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")

@@ -19,6 +19,8 @@ func TestCheckBackupSpaceFailsIfTheReserveExceedsTheFreeSpace(t *testing.T) {
 	}
 }
 
+// openBackups rejects a directory that cannot be created and a malformed S3 URL. The error names HOLT_BACKUP_DIR, and
+// does not reveal a password in the URL.
 func TestAnUnusableBackupLocationIsAConfigurationError(t *testing.T) {
 	for _, location := range []string{"/dev/null/backups", "s3://", "s3://key:hunter2@bucket/prefix", "s3://host:9000/bucket"} {
 		metrics, err := newMetrics("test")

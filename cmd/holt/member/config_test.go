@@ -55,6 +55,8 @@ func TestAJoiningMemberNeedsReachableAddresses(t *testing.T) {
 	}
 }
 
+// If the HTTP or Raft address is in use, open fails with a transient error that names the setting, and no data
+// directory exists afterwards.
 func TestAFirstStartThatCannotListenLeavesNoDataDirectory(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -80,6 +82,8 @@ func TestAFirstStartThatCannotListenLeavesNoDataDirectory(t *testing.T) {
 
 func noFlag(string) bool { return false }
 
+// A flag that is given with its zero value takes precedence over its environment variable. Variables without a flag
+// still apply, and an empty variable leaves the default.
 func TestAFlagOverridesItsVariableEvenWithAZeroValue(t *testing.T) {
 	t.Setenv("HOLT_REQUIRE_PRECONDITION", "true")
 	t.Setenv("HOLT_DISK_RESERVE", "1000")
@@ -96,7 +100,8 @@ func TestAFlagOverridesItsVariableEvenWithAZeroValue(t *testing.T) {
 	}
 }
 
-// Without its tag, envconfig would fill a field from an unprefixed variable.
+// Every field of Config has an envconfig tag with the name of its HOLT_ variable. Without the tag, envconfig would fill
+// the field from an unprefixed variable.
 func TestEveryFieldIsTaggedWithTheVariableOfItsFlag(t *testing.T) {
 	for f := range reflect.TypeFor[Config]().Fields() {
 		if got, want := f.Tag.Get("envconfig"), setting.Variable(f); got != want {
@@ -105,6 +110,7 @@ func TestEveryFieldIsTaggedWithTheVariableOfItsFlag(t *testing.T) {
 	}
 }
 
+// Load returns the defaults although the environment has a variable for every setting without the prefix HOLT_.
 func TestUnprefixedVariablesAreIgnored(t *testing.T) {
 	for f := range reflect.TypeFor[Config]().Fields() {
 		t.Setenv(strings.TrimPrefix(setting.Variable(f), "HOLT_"), "7")

@@ -45,8 +45,8 @@ func urlOf(t *testing.T, addr string) string {
 	return c.Members[0].URL
 }
 
-// A listen address without a host must give a valid URL. A member must also start if an earlier release stored a URL
-// without a host. HOLT_URL replaces the stored URL permanently.
+// A member that listens on ":0" records a URL with the host 0.0.0.0. If an earlier release stored a URL without a host,
+// the member starts with its data and repairs the URL. HOLT_URL replaces the stored URL, also for later starts.
 func TestAMemberWhoseAddressHasNoHostRecordsAValidURL(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := processtest.Serve(t, "", "HOLT_DATA_DIR="+dir, "HOLT_HTTP_ADDR=:0")
@@ -78,7 +78,8 @@ func TestAMemberWhoseAddressHasNoHostRecordsAValidURL(t *testing.T) {
 	}
 }
 
-// Env files keep the quotes around values. A member that was created with such settings must still start.
+// Some env files keep the quotes around values. A member whose data directory and name were created with such quotes
+// still starts, and logs a warning about each.
 func TestAnExistingQuotedDirectoryAndNameOnlyCauseWarnings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), `"data"`)
 	f, err := raftfsm.OpenFolder(raftfsm.FolderConfig{

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// heapActivity asks to release memory once after allocation has been quiet for long enough, and less often for a large
-// heap.
+// heapActivity asks to return memory to the operating system once per quiet period after a burst of allocation. It does
+// not ask during short pauses, and asks less often for a large heap.
 func TestMemoryIsReleasedOnlyWhenItIsWorthACollection(t *testing.T) {
 	const hour = 3600
 	for _, tt := range []struct {

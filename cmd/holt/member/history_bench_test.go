@@ -135,7 +135,7 @@ func serveSlices(b *testing.B, znodeCount string) {
 		}
 	}
 	if s, err := m.node.State(); err != nil || s.Versions.Enabled() != (os.Getenv("HOLT_HISTORY_BYTES") != "0") {
-		b.Fatalf("the setting is not in force: %v", err)
+		b.Fatalf("State() returned the error %v, want no error and the history enabled unless HOLT_HISTORY_BYTES is 0", err)
 	}
 	handler := m.api.Handler()
 	for methods := bufio.NewScanner(os.Stdin); methods.Scan() && !b.Failed(); {

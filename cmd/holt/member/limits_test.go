@@ -55,6 +55,8 @@ func TestResourceDemandGrowsWithTheTree(t *testing.T) {
 	}
 }
 
+// memoryLimit returns the limit of the process's cgroup (v1 or v2) or of an ancestor, or the physical memory if that is
+// lower. It returns zero if the files are missing or malformed.
 func TestMemoryLimitComesFromTheCgroupOrTheMachine(t *testing.T) {
 	const machine = "MemTotal:        8000000 kB\nMemFree: 1 kB\n"
 	for name, c := range map[string]struct {
@@ -91,6 +93,8 @@ func TestMemoryLimitComesFromTheCgroupOrTheMachine(t *testing.T) {
 	}
 }
 
+// A member raises its soft limit of open files to the hard limit, and warns if its settings may need more than that. It
+// starts in either case.
 func TestAMemberWarnsAtStartupOnlyIfItsOpenFileLimitIsTooLow(t *testing.T) {
 	s := processtest.Serve(t, "ulimit -S -n 300; ulimit -H -n 500", "HOLT_MAX_STREAMS=100000")
 	s.Await(`level=WARN msg="this process may open (?:499|500) files, .* may require 104352; `) // the soft limit was raised

@@ -34,7 +34,7 @@ func TestBlockedLogIsBoundedAndCountsWhatItDrops(t *testing.T) {
 		for range lines {
 			l.logger.Info("filler", "text", strings.Repeat("x", 2*maxQueuedLogBytes/lines))
 		}
-		l.flush() // It gives up.
+		l.flush() // The flush gives up, because the output is blocked.
 		if got := l.failures.Failures(); len(got) != 1 {
 			t.Errorf("while blocked, Failures() = %v, want one", got)
 		}
@@ -46,7 +46,7 @@ func TestBlockedLogIsBoundedAndCountsWhatItDrops(t *testing.T) {
 			t.Errorf("wrote %d and dropped %d of %d lines, want just under half written and the rest counted", written, dropped, lines)
 		}
 		if want := fmt.Sprintf("lines=%d\n", dropped); !strings.Contains(out.text.String(), want) {
-			t.Errorf("the log lacks %q", want)
+			t.Errorf("after the output resumed, the log lacks the count of dropped lines, %q", want)
 		}
 		if got := l.failures.Failures(); len(got) != 0 {
 			t.Errorf("afterwards, Failures() = %v, want none", got)

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The members' password depends only on the normalized peer secret, and does not contain it.
+// The password with which members log in to each other depends on the peer secret, but not on its byte order mark or
+// line ending, and does not contain the secret. Without a secret, there is no login.
 func TestTheMemberLoginIsDerivedFromThePeerSecret(t *testing.T) {
 	const peerSecret = "0123456789abcdef"
 	user, password := secret(peerSecret).memberLogin()

@@ -49,7 +49,7 @@ func TestSignals(t *testing.T) {
 		s.Await("msg=stopping")
 		s.Signal(syscall.SIGTERM)
 		if _, sig := s.Exit(); sig != syscall.SIGTERM {
-			t.Errorf("the member ended with signal %v, want SIGTERM", sig)
+			t.Errorf("after the second SIGTERM, the member ended with signal %v, want SIGTERM", sig)
 		}
 	})
 	t.Run("SIGHUP is logged once and otherwise ignored", func(t *testing.T) {
@@ -75,11 +75,13 @@ func TestSignals(t *testing.T) {
 		s.Ready()
 		s.Signal(syscall.SIGQUIT)
 		if code, _ := s.Exit(); code != 2 || strings.Count(s.Output(), "\ngoroutine ") < 5 {
-			t.Errorf("exit status %d, want 2 and a goroutine dump", code) // The Go runtime chooses this status.
+			t.Errorf("after SIGQUIT: exit status %d, want the Go runtime's 2 and a goroutine dump:\n%s", code, s.Output())
 		}
 	})
 }
 
+// runWithTimeout returns false at the timeout if the function hangs. Otherwise, it returns true and the function's
+// error.
 func TestRunWithTimeoutAbandonsAFunctionThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hangs, failed := make(chan struct{}), errors.New("failed")

@@ -81,6 +81,7 @@ func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 	}
 }
 
+// A member whose peers are down sends systemd watchdog pings and the status "waiting for a leader", but not READY=1.
 func TestAMemberWithoutALeaderDoesNotReportReadiness(t *testing.T) {
 	name := socketPath(t)
 	m := listenAsManager(t, name)

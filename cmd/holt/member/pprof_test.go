@@ -11,6 +11,8 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
+// A member serves pprof profiles only if HOLT_PPROF_ADDR is set, and rejects a Host header other than a loopback
+// address or localhost with 421. It still exits with status 0 after SIGTERM.
 func TestProfilesAreOptInAndRequireALocalHostHeader(t *testing.T) {
 	off := processtest.Serve(t, "")
 	if off.Ready(); strings.Contains(off.Output(), "pprof") {

@@ -70,8 +70,8 @@ func otherMember(t *testing.T) *clienttest.Server {
 	return s
 }
 
-// A joining member repeats its registration until its own member list includes it. After that it never registers again,
-// even after a restart or its removal.
+// A joining member repeats its registration until its own member list includes it. After that it does not register
+// again, even after a restart or its removal. Its health check fails while it is joining and once it has been removed.
 func TestAJoiningMemberRegistersUntilItIsListed(t *testing.T) {
 	s := otherMember(t)
 	node, mark := &fakeRegistrar{}, filepath.Join(t.TempDir(), joinedFile)
@@ -178,6 +178,8 @@ func TestARejectedRegistrationReportsItsReason(t *testing.T) {
 	<-done
 }
 
+// The endpoints to which a member sends its registration omit its own URL, even if that is listed with a trailing
+// slash.
 func TestAMemberDoesNotAskItselfToRegister(t *testing.T) {
 	r := &registration{node: emptyCluster{}, urls: []string{"http://a:7070/", "http://b:7070"}}
 	r.self.URL = "http://a:7070"

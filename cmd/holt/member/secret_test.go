@@ -7,8 +7,10 @@ import (
 	"testing"
 )
 
-// Surrounding white space and a byte order mark are removed, and UTF-16 is decoded. Secrets that cannot be normalized
-// safely stay unchanged, and an empty file is rejected.
+// Whether the peer secret comes from a file or a variable, surrounding white space and a byte order mark are removed,
+// and UTF-16 is decoded. If that changes the text, secretForms also returns the form that earlier releases used.
+// Quotes, ~/ and NUL stay in a secret, as does white space without which it would be too short. An empty file is
+// rejected.
 func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
 	const clean = "0123456789abcdef"
 	utf16 := "\xff\xfe"

@@ -19,7 +19,8 @@ func TestAdmissionLimitsFollowMemoryAndTheFileLimit(t *testing.T) {
 		cfg := defaults()
 		cfg.MaxBytesInFlight = row.configured
 		if got := cfg.admissionLimits(row.files, row.memory); got.MaxBytes != row.bytes || got.MaxConnections != row.connections {
-			t.Errorf("%+v: admissionLimits() allows %d bytes and %d connections, want those of the row", row, got.MaxBytes, got.MaxConnections)
+			t.Errorf("%+v: admissionLimits() allows %d bytes and %d connections, want %d and %d",
+				row, got.MaxBytes, got.MaxConnections, row.bytes, row.connections)
 		}
 	}
 }

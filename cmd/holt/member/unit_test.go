@@ -14,7 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The unit's timeouts and limits suit the member, and it passes the validity and security checks of systemd-analyze.
+// The timeouts, restart policy and open file limit in holt.service suit the member, and the unit has the expected type,
+// user, paths and credentials. It passes the validity and security checks of systemd-analyze.
 func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 	tier.Integration(t)
 	b, err := os.ReadFile("../dist/holt.service")

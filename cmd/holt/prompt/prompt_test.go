@@ -36,6 +36,8 @@ func typed(t *testing.T, text, history string, candidates ...string) (lines []st
 	}
 }
 
+// Tab completes the word before the cursor as far as the candidates agree, and escapes spaces in it. A unique match is
+// followed by a space, and a znode with children by a slash. A second Tab lists the candidates.
 func TestTabCompletesWords(t *testing.T) {
 	tree := []string{"/app", "/app/", "/apple", "/b c", "/config"}
 	for text, want := range map[string]string{
@@ -53,12 +55,12 @@ func TestTabCompletesWords(t *testing.T) {
 		t.Errorf("completing a znode with children gives %q, want \"ls /d/\"", lines)
 	}
 	if _, shown := typed(t, "ls /app\t\t\r", "", tree...); !strings.Contains(shown, "/app  /app/  /apple") {
-		t.Errorf("the second Tab does not list the candidates: %q", shown)
+		t.Errorf("after two Tabs, the prompt shows %q, want a list of /app, /app/ and /apple", shown)
 	}
 }
 
-// Ctrl-C discards a line, and Ctrl-D on an empty line ends the input. The up arrow recalls lines from earlier runs, except
-// those that begin with a space.
+// Ctrl-C discards a line, and Ctrl-D on an empty line ends the input. The up arrow recalls lines from earlier runs. The
+// history file has mode 0600, and omits discarded lines and those that begin with a space.
 func TestControlKeysAndRecallOfEarlierCommands(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "history")
 	if lines, _ := typed(t, "get /a\rget /b\x03 set /secret x\r\x04get /c\r", file); !slices.Equal(lines, []string{"get /a", "", " set /secret x"}) {

@@ -114,6 +114,8 @@ func countDownloads(s *clienttest.Server, path string) int {
 	return len(slices.DeleteFunc(slices.Clone(s.Requests()), func(r *http.Request) bool { return !slices.Contains(r.URL.Query()["path"], path) }))
 }
 
+// A template lists twenty znodes, each after a document read that it must wait for. Render produces the right text, and
+// does not download the first subtree again for each later listing.
 func TestTwentySequentialListingsDownloadTheFirstSubtreeAtMostFourTimes(t *testing.T) {
 	const n = 20
 	s, c := newServer(t, strings.Fields(numbered("/d#= /d#/k=# ", n))...)
@@ -250,6 +252,8 @@ func TestAResultContainsNoDataFromEarlierRequests(t *testing.T) {
 	}
 }
 
+// The server rejects every watch request that names a certain path. Render still succeeds, because the template reads
+// that path only in a branch that is not taken.
 func TestRenderSucceedsIfAnUnneededPathIsRejected(t *testing.T) {
 	s, c := newServer(t, "/a=1", "/b=2")
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
@@ -262,6 +266,8 @@ func TestRenderSucceedsIfAnUnneededPathIsRejected(t *testing.T) {
 	}
 }
 
+// A template that reads MaxPaths separate paths is rendered, and one that reads one more fails with an error about the
+// limit.
 func TestRenderReadsAtMostMaxPaths(t *testing.T) {
 	_, c := newServer(t, strings.Fields(numbered("/n#= ", MaxPaths+1))...)
 	if got := textOf(t, c, mustParse(t, numbered(`{{get "/n#"}}`, MaxPaths))); got != "" {

@@ -63,6 +63,9 @@ func textOf(t *testing.T, c *client.Client, tmpl *Template) string {
 	return string(result.Text)
 }
 
+// The template functions get, exists, ls, tree, document, json, toJSON, match and shellQuote produce the expected text.
+// Missing znodes or keys, invalid arguments or data, and more than 64 MiB of output make Render fail with a specific
+// error.
 func TestTemplateFunctionsReturnValuesOrErrors(t *testing.T) {
 	_, c := newServer(t, "/s=root", "/s/b=2", "/s/a=1", "/s/a/x= deep\n", "/s/a-=3", "/empty=", "/active=/s/b", "/raw=\xff{{.}}",
 		`/db={"port":5432,"big":12345678901234567890,"ratio":0.10,"none":null,"hosts":["<a>"]}`, `/two={} {}`)
@@ -139,7 +142,8 @@ func TestTemplateEncodings(t *testing.T) {
 	}
 }
 
-// A transaction changes all the znodes before every request, so any two requests see different states.
+// All rendered values belong to the zxid that Render reports, although a transaction changes all the znodes before
+// every request.
 func TestRenderSeesOneZxid(t *testing.T) {
 	s, c := newServer(t, "/a=0", "/b=0", "/dir=", "/dir/c=0")
 	s.Before(func(http.ResponseWriter, *http.Request) {
@@ -155,6 +159,8 @@ func TestRenderSeesOneZxid(t *testing.T) {
 	}
 }
 
+// get with a default, exists, ls and tree fail with no_auth if they need a znode that the caller may not read, and
+// succeed for its owner. An unreadable grandchild does not make ls fail.
 func TestAnUnreadableZnodeIsNotTreatedAsMissing(t *testing.T) {
 	s, anonymous := newServer(t, "/s=", "/s/open=1", "/s/open/secret=2", "/s/open/secret/inner=3")
 	bob := connect(t, s, "bob")
@@ -209,6 +215,9 @@ func TestWaitNoticesAKeyThatBecomesUnreadable(t *testing.T) {
 	}
 }
 
+// Wait returns for a change that affects what the last Render read, including the creation of a missing znode. It
+// ignores other changes, such as those of a znode that the template no longer reads or of a grandchild of a listed
+// znode.
 func TestWaitReturnsOnlyForZnodesThatWereUsed(t *testing.T) {
 	s, c := newServer(t, "/active=/blue", "/blue=b", "/green=g", "/dir=", "/dir/a=", "/all=", "/all/a=")
 	tmpl := mustParse(t, `{{get (get "/active")}}{{get "/optional" ""}}{{ls "/dir"}}{{tree "/all"}}`)
@@ -242,7 +251,7 @@ func TestWaitReturnsAfterMaxDelayEvenIfTheQuietPeriodIsLonger(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if err := tmpl.Wait(ctx, c, WaitOptions{Quiet: time.Hour, MaxDelay: time.Millisecond}); err != nil {
-		t.Errorf("Wait ignored MaxDelay: %v", err)
+		t.Errorf("with a MaxDelay of 1ms and a quiet period of an hour, Wait() = %v, want nil", err)
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 )
 
+// Split handles quotes, backslashes and comments as a shell does, but expands nothing. It rejects unfinished quoting,
+// unquoted shell operators, control characters and invalid UTF-8.
 func TestSplitFollowsShellQuotingAndRejectsInvalidLines(t *testing.T) {
 	for line, want := range map[string][]string{
 		"":                         nil,
@@ -47,7 +49,7 @@ func FuzzQuotingRoundTrips(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		AltersJSON(text)
 		if words, err := Split(text); err != nil && words != nil {
-			t.Fatalf("Split(%q) returned both %q and %v", text, words, err)
+			t.Fatalf("Split(%q) = %q, %v; want no words together with an error", text, words, err)
 		}
 		if text == "" || !utf8.ValidString(text) || strings.ContainsAny(text, "\x00\n") {
 			return // Split rejects these, or a backslash cannot quote them
@@ -92,7 +94,7 @@ func TestQuoteRoundTripsThroughShAndBashAndEscapesInvisibleCharacters(t *testing
 		for _, text := range texts {
 			word := Quote(text)
 			if out, err := exec.Command(shell, "-c", "printf %s "+word).Output(); err != nil || string(out) != text {
-				t.Errorf("%s reads Quote(%q) = %s as %q, with the error %v", shell, text, word, out, err)
+				t.Errorf("%s reads Quote(%q) = %s as %q, with the error %v; want the original text", shell, text, word, out, err)
 			}
 			if strings.ContainsAny(word, "\x1b\u00a0") {
 				t.Errorf("Quote(%q) = %q, want only visible characters", text, word)

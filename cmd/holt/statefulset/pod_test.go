@@ -46,7 +46,8 @@ func decide(t *testing.T, self string, r Replicas, states map[string]int, listed
 	return Pod{Self: member(self), Ask: func(_ context.Context, url string) Response { return responses[url] }}.Decide(t.Context(), r)
 }
 
-// Every pod is tried against every combination of the other pods' states. A pod joins if and only if another pod reports a
+// Decide is called for every pod with every combination of the other pods' states. It bootstraps a cluster only on the
+// first pod, and only if all others confirm that they are empty. A pod joins if and only if another pod reports a
 // leader.
 func TestOnlyTheFirstPodBootstrapsAndOnlyIfAllOthersAreEmpty(t *testing.T) {
 	for _, r := range []Replicas{replicas(1, 0), replicas(1, 2), replicas(3, 0), replicas(3, 1), replicas(5, 0)} {

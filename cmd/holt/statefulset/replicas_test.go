@@ -19,6 +19,8 @@ func member(name string) wire.Member {
 	return wire.Member{ID: name, RaftAddr: name + ".holt:7071", URL: "https://" + name + ".holt:7070"}
 }
 
+// ReadFile parses one or two NAME=COUNT entries, for the voters and the observers, also with a byte order mark, CRLF or
+// UTF-16. It rejects malformed entries, counts outside the cluster's limits, a repeated name and an oversized file.
 func TestReadFileParsesReplicaCountsOrReportsAnError(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"holt=3\nholt-observer=0\n", "holt=3 holt-observer=0"},
@@ -47,6 +49,8 @@ func TestReadFileParsesReplicaCountsOrReportsAnError(t *testing.T) {
 	}
 }
 
+// CheckPod accepts a member whose name is that of the voters' or observers' StatefulSet followed by an ordinal. It
+// rejects other names, and a Raft address or URL whose host is not that pod.
 func TestCheckPodAcceptsOnlyNamesAndAddressesOfPods(t *testing.T) {
 	for m, valid := range map[wire.Member]bool{
 		member("holt-0"): true, member("holt-12"): true, member("holt-observer-3"): true,

@@ -133,13 +133,15 @@ func TestAddedPodsGetTheirOwnAddressesAndRoles(t *testing.T) {
 	}
 }
 
-// Five voters shrink to every size, with every leader and every combination of faults.
+// Five voters shrink to each smaller size, with each healthy member as the leader and each set of faulty members. After
+// every step, a healthy quorum and a healthy leader remain. Resize either reaches the size or, if a member is faulty,
+// may stop with an UnsafeError.
 func TestShrinkingKeepsAHealthyQuorumAndALeader(t *testing.T) {
 	faults := []func(*wire.MemberReport){
 		func(m *wire.MemberReport) { m.Reachable = false },
 		func(m *wire.MemberReport) { m.Ready = false },
 		func(m *wire.MemberReport) { m.Unhealthy = "disk_stalled" },
-		func(m *wire.MemberReport) { m.Voter, m.Observer = false, true }, // It is replacing a lost volume.
+		func(m *wire.MemberReport) { m.Voter, m.Observer = false, true }, // The member is replacing a lost volume.
 	}
 	for _, fault := range faults {
 		for faulty := range 1 << 5 {

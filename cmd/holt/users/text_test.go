@@ -64,7 +64,8 @@ func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 	}
 }
 
-// The warning is logged once, and again only when the hash in the superuser's entry changes.
+// If the users file has an entry with the superuser's name, a warning is logged once. A reload repeats it only if the
+// hash in that entry has changed.
 func TestAnEntryForTheSuperuserIsWarnedAbout(t *testing.T) {
 	var log bytes.Buffer
 	path := fileWith(t, "root:"+firstHash)

@@ -38,6 +38,8 @@ func TestSetAddsAUserAndKeepsTheOtherLines(t *testing.T) {
 	}
 }
 
+// A reload of the users file picks up a changed password. If the file is malformed or missing, the previous hash stays
+// in effect.
 func TestAReloadAppliesChangesButIgnoresAnUnreadableFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	if _, err := Set(path, "bob", "1"); err != nil {
@@ -77,6 +79,8 @@ func TestAReloadAppliesChangesButIgnoresAnUnreadableFile(t *testing.T) {
 	}
 }
 
+// parse rejects malformed lines, duplicate users and unsupported hashes without quoting a password. Set rejects invalid
+// names and a password of more than 72 bytes without creating the file, and Open rejects a missing file.
 func TestInvalidUsersFilesAndUsersAreRejected(t *testing.T) {
 	const hash = "$2a$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa"
 	for text, want := range map[string]string{
@@ -122,6 +126,7 @@ func TestRewritingTheFileInPlaceKeepsItsUsers(t *testing.T) {
 	})
 }
 
+// Even without the background loop Run, Hash reflects a rewritten users file a second after the change.
 func TestLookupsReloadTheFileWithoutRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := fileWith(t, "bob:"+firstHash)
@@ -134,7 +139,7 @@ func TestLookupsReloadTheFileWithoutRun(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if l.Hash("bob") != "" || l.Hash("ann") != secondHash {
-			t.Errorf("the users are %v, want only ann", l.Names())
+			t.Errorf("a second after the file was rewritten, the users are %v, want only ann with her hash", l.Names())
 		}
 	})
 }

@@ -200,8 +200,9 @@ func createSampleTree(t testing.TB, c *zk.Conn) (restricted string) {
 	return "/app/empty"
 }
 
-// The test also checks the znode modes and the report, that an unreadable znode fails a live read, and that a chroot limits
-// the read to its subtree.
+// Read returns the same znodes from a real ZooKeeper server, its data directory and its last snapshot, except that a
+// live server shows containers and TTL znodes as persistent. The test also checks the znode modes and the report, that
+// an unreadable znode fails a live read, and that a chroot limits the read to its subtree.
 func TestALiveServerItsDataDirectoryAndASnapshotGiveTheSameTree(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)
@@ -307,8 +308,9 @@ func TestDigestACLsAreReadFromFilesButHiddenByALiveServer(t *testing.T) {
 	}
 }
 
-// A snapshot that is taken during writes is fuzzy: it gives a consistent state only together with the log. If the newest
-// snapshot is damaged, the previous one is used. A missing log file is an error.
+// ZooKeeper takes its snapshots while writes continue. Read combines such a snapshot with the log, and gets the same
+// tree as from the live server. If the newest snapshot is damaged, it uses the previous one. A missing log file is an
+// error.
 func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t, "zookeeper.snapCount=300", "zookeeper.snapshot.compression.method=gz")
@@ -447,6 +449,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
+// If its context is cancelled while it reads a live ZooKeeper server, Read returns context.Canceled.
 func TestReadingEndsWithItsContext(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)

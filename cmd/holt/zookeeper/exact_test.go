@@ -137,8 +137,8 @@ func TestReadExactNoticesARunningServer(t *testing.T) {
 	}
 }
 
-// The findings summarize more than 100 problematic znodes in at most 10 lines. The state keeps the two valid quotas, and a
-// znode with an unsupported ACL does not become open to everyone.
+// The preflight check of an import groups more than 100 problematic znodes by kind, in at most 10 lines of findings.
+// The imported state keeps the two valid quotas, and a znode with an unsupported ACL does not become open to everyone.
 func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
 	znodes := []snapshotZnode{root(0), {path: "/orphan", acl: openACLNumber, owner: 99}, {path: "/unused", acl: openACLNumber, owner: -1 << 63},
 		{path: "/overflowed", acl: openACLNumber, created: -5}, openZnode("/holt", "", 0), openZnode("/holt/child", "", 0),
@@ -236,7 +236,7 @@ func TestADigestMismatchBlocksAnImportOnlyIfFilesAreIncomplete(t *testing.T) {
 func TestSnappySnapshotsAreReadUnlessDamaged(t *testing.T) {
 	// ZooKeeper 3.8.0 wrote this file.
 	if tree, err := readSnapshotFile(t.Context(), filepath.Join("testdata", "snapshot.0.snappy")); err != nil || tree.find(quotaPath) == nil {
-		t.Errorf("reading a snapshot of ZooKeeper failed with %v, or lost its znodes", err)
+		t.Errorf("reading a snapshot that ZooKeeper wrote: got the error %v, want nil and a tree with %s", err, quotaPath)
 	}
 	data := strings.Repeat("some data ", 50)
 	header := string(snappyMagic) + num(int32(1)) + num(int32(snappyVersion))
@@ -245,7 +245,7 @@ func TestSnappySnapshotsAreReadUnlessDamaged(t *testing.T) {
 		stream += text(string(s2.EncodeSnappy(nil, block)))
 	}
 	if tree, err := readSnapshot(t.Context(), strings.NewReader(stream)); err != nil || string(tree.find("/a").data) != data {
-		t.Errorf("reading several blocks failed with %v, or changed the data", err)
+		t.Errorf("reading a snapshot of several blocks: got the error %v, want nil and the original data of /a", err)
 	}
 	damaged := []string{header + num(int32(-1)), header + text("\xff\xff\xff\xff\x07"), header + text("\x09\xff")}
 	for n := range len(stream) {
@@ -278,6 +278,9 @@ func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
 	}
 }
 
+// The preflight check reports that holt will enforce a hard quota that is already exceeded, and gives its usage. In
+// this rehearsal, enforceQuota=false in a zoo.cfg has no effect, because that file's dataDir is missing and the real
+// import could not use it.
 func TestPreflightReportsAnExceededHardQuota(t *testing.T) {
 	dir := serverDir(t, 0, "snapshot.0", snapshotOf(nil, root(1), openZnode("/q", "", 0), openZnode("/q/"+strings.Repeat("n", 353), "", 0),
 		openZnode(systemPath, "", 0), openZnode(quotaPath, "", 0), openZnode(quotaPath+"/q", "", 0),
@@ -291,6 +294,8 @@ func TestPreflightReportsAnExceededHardQuota(t *testing.T) {
 	wantLines(t, fmt.Sprint(report.Findings), "holt enforces the hard limits of 1 quota", "is exceeded", `"/q" (2 znodes, 100 bytes)`)
 }
 
+// CheckPort gives one finding if an imported session's timeout exceeds the maximum of holt's ZooKeeper port, and none
+// if it equals that maximum.
 func TestPreflightReportsSessionTimeoutsAboveTheLimitOfTheZooKeeperPort(t *testing.T) {
 	for portLimit, warnings := range map[int64]int{40_000: 1, 60_000: 0} {
 		p := Preflight{Sessions: 1, ShortestTimeoutMs: 60_000, LongestTimeoutMs: 60_000}

@@ -132,6 +132,8 @@ func TestExportConvertsACLsWithoutGrantingMore(t *testing.T) {
 	}
 }
 
+// ZooKeeper has no subtree policies, so the export's report lists a policy that restricts access, and the export must
+// be forced. A policy that grants everyone all permissions is not listed.
 func TestExportListsOnlyThePoliciesThatRestrictAccess(t *testing.T) {
 	r := exportOf(t, nil, znode.SetPolicyOp(znode.MustPath("/open"), parseList(t, "user:ann:r,world:anyone:cdrwa")),
 		znode.SetPolicyOp(znode.MustPath("/read-only"), parseList(t, "world:anyone:r"))).Report
@@ -140,6 +142,8 @@ func TestExportListsOnlyThePoliciesThatRestrictAccess(t *testing.T) {
 	}
 }
 
+// An export writes ordinary quotas below /zookeeper/quota. It reports as lost those on the root, below another quota,
+// in /zookeeper, and on names that ZooKeeper reserves or rejects.
 func TestExportSelectsTheQuotasThatZooKeeperSupports(t *testing.T) {
 	var ops []znode.Op
 	for _, path := range []string{"/", "/a", "/a-b/c", "/a-b/d", "/a/b/nested", "/b/zookeeper_limits2", "/zookeeper/x", "/😀"} {
@@ -187,8 +191,8 @@ func TestExportOfAnOldBackupExceedsTheZxidsIssuedSince(t *testing.T) {
 	}
 }
 
-// A successful Write creates a private version-2 directory. Write rejects a target that already contains an export, is a
-// file, or is itself named version-2.
+// A cancelled Write leaves the target directory as it was, and a successful one creates a private version-2 directory
+// in it. Write rejects a target that already contains an export, is a file, or is itself named version-2.
 func TestExportLeavesNoFilesIfCanceledAndRejectsUnsuitableTargets(t *testing.T) {
 	e := exportOf(t, nil, znode.CreateOp(znode.MustPath("/a"), strings.Repeat("x", 2*lineBuffer), znode.Persistent))
 	dir := t.TempDir()

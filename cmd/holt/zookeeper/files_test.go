@@ -135,7 +135,8 @@ func TestLogReplayMatchesZooKeeper(t *testing.T) {
 	}
 }
 
-// An ACL entry that holt cannot represent is an error, unless NarrowACLs removes the entry or DropACLs removes all ACLs.
+// Read keeps world, digest, ip and x509 ACL entries. An entry that holt cannot represent is an error, unless NarrowACLs
+// removes the entry or DropACLs removes all ACLs. The report counts the affected znodes.
 func TestACLsAreImported(t *testing.T) {
 	set := func(zxid int64, path string, ids ...identity) string {
 		body := text(path) + num(int32(len(ids)))
@@ -171,6 +172,8 @@ func TestACLsAreImported(t *testing.T) {
 	}
 }
 
+// Read fails for a data directory whose snapshot or transaction log is truncated, corrupted or malformed, or whose log
+// has a gap in its zxids.
 func TestDamagedFilesAreErrors(t *testing.T) {
 	good := snapshotOf([]int64{1}, root(1), openZnode("/a", "data", 3))
 	create := txnOf(1, 6, txnCreate, createBody("/b", "", false, 2))
@@ -241,6 +244,8 @@ func gzipped(s string) string {
 	return b.String()
 }
 
+// Read accepts a gzip snapshot, and fails with ErrSnappy for an invalid snappy one. In a data directory, it skips the
+// invalid snapshot with a note, and uses the previous one and the log.
 func TestGzipSnapshotsAreReadAndInvalidSnappyOnesRejected(t *testing.T) {
 	dir := t.TempDir()
 	good := snapshotOf(nil, root(1), openZnode("/a", "data", 3))
@@ -259,6 +264,8 @@ func TestGzipSnapshotsAreReadAndInvalidSnappyOnesRejected(t *testing.T) {
 	}
 }
 
+// When Read gets a single snapshot file, its report notes if the snapshot contains changes after the zxid in its name.
+// If the name has no zxid, the report notes that and uses the highest zxid in the tree.
 func TestASnapshotWithoutLogsGetsNotesOnItsLimitations(t *testing.T) {
 	dir := t.TempDir()
 	m := readAll(t, put(t, dir, "snapshot.5", snapshotOf(nil, root(1), openZnode("/a", "", 7))), Options{})
@@ -271,6 +278,8 @@ func TestASnapshotWithoutLogsGetsNotesOnItsLimitations(t *testing.T) {
 	}
 }
 
+// Read finds ZooKeeper's transaction logs in Options.LogDir or through a symbolic link, and reads logs compressed with
+// gzip. If it finds no logs, its error advises --log-dir.
 func TestLogsMayBeInASeparateDirectoryLinkedOrCompressed(t *testing.T) {
 	data, logs := t.TempDir(), t.TempDir()
 	put(t, data, "snapshot.5", snapshotOf(nil, root(0)))
@@ -334,6 +343,8 @@ func TestListsOfTheReportAreBounded(t *testing.T) {
 	}
 }
 
+// ZooKeeper encodes a znode's mode in its ephemeralOwner. kindOf distinguishes persistent, container, TTL and ephemeral
+// znodes, and returns the TTL. The ID of a known session means ephemeral even if it looks like a TTL.
 func TestKindOfDecodesTheEphemeralOwnerField(t *testing.T) {
 	const known = ^int64(0x00ff_ffff_ffff_ff00) // a session of server 255 that looks like a TTL
 	tests := []struct {
@@ -361,6 +372,8 @@ func TestKindOfDecodesTheEphemeralOwnerField(t *testing.T) {
 	}
 }
 
+// parseEnsemble splits a ZooKeeper connection string into its servers and chroot, and rejects malformed ones. Read
+// fails for a source that is a missing file, a bare word, an empty directory or an empty string.
 func TestEnsembleAddressesAreParsedAndInvalidSourcesRejected(t *testing.T) {
 	for source, want := range map[string]struct {
 		servers []string
@@ -393,8 +406,9 @@ func TestEnsembleAddressesAreParsedAndInvalidSourcesRejected(t *testing.T) {
 	}
 }
 
-// A follower that was far behind receives a snapshot in place of the missing log entries. If that snapshot is damaged, the
-// previous snapshot and the log look complete, but are not.
+// If the newest snapshot is unreadable, Read falls back to the previous one only if the log reaches the unreadable
+// snapshot's zxid, or if that zxid merely begins an epoch. A follower that was far behind receives a snapshot in place
+// of log entries, so its older files can look complete although they are not.
 func TestTheLogsMustReachTheZxidOfAnUnreadableSnapshot(t *testing.T) {
 	del := func(zxid int64) string { return txnOf(1, zxid, txnDelete, text("/nothing")) }
 	const other = 1 << 32 // the next epoch

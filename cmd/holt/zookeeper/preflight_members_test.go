@@ -50,7 +50,7 @@ func TestPreflightComparesEachMemberWithZooKeeper(t *testing.T) {
 			{Member: "m2", Settings: assignments(defaults + tt.bad)},
 		}, nil)
 		if len(p.Findings) != 1 || !strings.HasPrefix(p.Findings[0].Text, "member m2 "+tt.want) {
-			t.Errorf("%+v: the findings are %v, want only the expected warning about m2", tt, p.Findings)
+			t.Errorf("%+v: the findings are %v, want one that begins with %q", tt, p.Findings, "member m2 "+tt.want)
 		}
 	}
 

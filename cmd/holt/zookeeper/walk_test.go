@@ -107,6 +107,8 @@ func TestWalkPipelinesTreesOfAnyShape(t *testing.T) {
 	}
 }
 
+// A walk reads ahead by at most walkWindowBytes of data. With znodes of a quarter of that size, it holds the data of at
+// most four that it has not yet visited.
 func TestWalkLimitsTheDataThatItHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newSimulatedEnsemble(20, 3, 10)

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// EscapingDirection escapes such characters even if they are written one byte at a time, and leaves other bytes
+// unchanged, including invalid UTF-8. Unbuffered writes reach the output before it returns.
 func TestBidirectionalControlCharactersAreEscapedOnlyOnATerminal(t *testing.T) {
 	device, err := os.Open(os.DevNull) // A character device counts as a terminal.
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"holt/httpapi/client"
 )
 
+// ParseMoment converts a duration to the time that long ago, and a timestamp or date to UTC. It accepts decimal and
+// hexadecimal zxids, and rejects a negative zxid, a unit without a number and empty text.
 func TestParseMomentAcceptsZxidsDurationsAndTimestamps(t *testing.T) {
 	now := time.Date(2026, 3, 10, 12, 0, 0, 0, time.UTC)
 	for text, want := range map[string]client.Moment{

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// On a terminal, the progress line is rewritten once per interval with the bytes so far, and after a second also with
+// the rate. End clears the line, and neither a second End nor a later write prints anything.
 func TestProgressIsPrintedAtIntervalsUntilItEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stderr bytes.Buffer
@@ -32,7 +34,7 @@ func TestProgressIsPrintedAtIntervalsUntilItEnds(t *testing.T) {
 	})
 }
 
-func TestAPipeIsNoTerminal(t *testing.T) {
+func TestIsTerminalIsFalseForAPipeAndABuffer(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,9 @@ import (
 	"holt/httpapi/wire"
 )
 
+// If a member supports a higher cluster version, the version line of holt status says whether raising it needs a newer
+// release on other members, a response from a member or 'holt cluster upgrade', or is about to happen. Otherwise, the
+// line shows only the current version.
 func TestStatusExplainsWhyTheClusterVersionHasNotBeenRaised(t *testing.T) {
 	member := func(id string, version int, manual bool) wire.MemberReport {
 		return wire.MemberReport{Member: wire.Member{ID: id}, Reachable: true, MaxClusterVersion: version, ManualUpgrade: manual}

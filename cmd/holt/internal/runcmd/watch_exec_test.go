@@ -14,7 +14,8 @@ import (
 	"holt/httpapi/client"
 )
 
-// A burst causes one run, for its last change. Changes that never pause still cause runs.
+// With a debounce time, a burst of changes causes one run of the --exec command, for its last change, once the changes
+// have paused for that time. If they do not pause, the command still runs after ten times the debounce time.
 func TestDebounceDelaysUntilChangesPause(t *testing.T) {
 	for _, c := range []struct {
 		changes int // one every 600 ms, with a debounce time of one second
@@ -156,11 +157,13 @@ func TestWatchExecKeepsOnePendingRunForEachWatchedPath(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s@%d", run.path, run.zxid))
 		}
 		if strings.Join(got, " ") != c.want {
-			t.Errorf("%+v: the runs are %q, want those of the test case", c, got)
+			t.Errorf("%+v: the runs are %q, want %q", c, got, c.want)
 		}
 	}
 }
 
+// If all three watched paths change again before each run of the command, the runs take the paths in turn, so that no
+// path is starved.
 func TestWatchExecRotatesAmongPathsThatKeepChanging(t *testing.T) {
 	cmd, changes := &Watch{Paths: []string{"/a", "/b", "/c"}}, newPendingChange(0)
 	got := ""

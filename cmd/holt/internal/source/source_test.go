@@ -127,6 +127,8 @@ func TestParseReportsMistakes(t *testing.T) {
 	}
 }
 
+// Parse handles the comments, separators, continuation lines and escapes of a .properties file. The result is the same
+// in UTF-8, UTF-16 and Latin-1, and with CRLF line endings.
 func TestParseReadsJavaPropertiesFiles(t *testing.T) {
 	const text = `# a comment does not continue \
 db.url = jdbc:h2:${db.url}#x

@@ -182,6 +182,8 @@ func (p *stalledPipe) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// While its output is blocked, holt ls -R sends only a bounded number of requests ahead. When the write fails, it
+// returns that error and leaves no request in flight.
 func TestRecursiveListingStopsReadingWhenItsOutputStalls(t *testing.T) {
 	tree := &distantTree{fanOut: []int{900, 1}}
 	if _, err := tree.list(t, "", &stalledPipe{lines: 10}); !errors.Is(err, io.ErrClosedPipe) {

@@ -12,6 +12,8 @@ func decoders(input []byte) map[string]Decoder {
 	return map[string]Decoder{"memory": NewDecoder(input), "stream": NewStreamDecoder(bytes.NewReader(input), nil)}
 }
 
+// A boolean, an int, a long, text, and null and empty buffers have the expected Jute encoding. Both the in-memory and
+// the stream decoder read them back, and distinguish null from empty.
 func TestValuesSurviveARoundTrip(t *testing.T) {
 	b := AppendText(AppendNull(AppendText(AppendLong(AppendInt(AppendBool(nil, true), -2), 1<<40), "ab")), "")
 	const want = "\x01\xff\xff\xff\xfe\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x02ab\xff\xff\xff\xff\x00\x00\x00\x00"
@@ -30,6 +32,8 @@ func TestValuesSurviveARoundTrip(t *testing.T) {
 	}
 }
 
+// Truncated input gives ErrTruncated, and an impossible length gives ErrCorrupt. The decoder keeps that error, and
+// later reads return zero values.
 func TestMalformedInputIsAStickyError(t *testing.T) {
 	for input, want := range map[string]error{
 		"\x00\x00":                         ErrTruncated,
@@ -46,6 +50,8 @@ func TestMalformedInputIsAStickyError(t *testing.T) {
 	}
 }
 
+// The stream decoder passes all consumed bytes to its checksum, including skipped bytes and a value longer than
+// maxPrealloc.
 func TestTheChecksumCoversSkippedAndLongValues(t *testing.T) {
 	input := bytes.Repeat([]byte("abc"), maxPrealloc)
 	sum := adler32.New()

@@ -26,8 +26,9 @@ func (plainUsers) Fits(hash, password string) bool { return hash != "" && hash =
 
 func onlyFor(id acl.ID) acl.List { return must(acl.NewList([]acl.Entry{{ID: id, Perms: acl.All}})) }
 
-// An anonymous client can neither read, write nor watch a znode with a digest ACL, and getACL masks the hash for callers
-// without the admin permission. A login with an unknown scheme closes the connection but keeps the session.
+// A client's digest logins appear in whoAmI, and in the ACL of a znode that it creates with the auth scheme. An
+// anonymous client can neither read, write nor watch that znode, and getACL masks the hash for callers without the
+// admin permission. A login with an unknown scheme closes the connection but keeps the session.
 func TestDigestLoginsGrantAccessThroughACLs(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		owner, stranger := cluster.connect(0), cluster.connect(0)
@@ -68,6 +69,8 @@ func TestDigestLoginsGrantAccessThroughACLs(t *testing.T) {
 	})
 }
 
+// A client pipelines a create, a login and the same create again. The first create gets NoAuth, and the second
+// succeeds.
 func TestALoginAppliesOnlyToLaterRequests(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		cluster.write(znode.SetACLOp(znode.Root, onlyFor(acl.DigestOf("bob", "pw"))))
@@ -138,6 +141,8 @@ func TestThePortEnforcesPolicies(t *testing.T) {
 	})
 }
 
+// A digest login with a holt token as its password gives the client the user's identity and groups. Revoking the token
+// closes the connection, and the resumed session has no access and cannot log in with that token.
 func TestATokenWorksAsThePasswordUntilItIsRevoked(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		admin, root := cluster.members[0].service, cluster.superuser()
@@ -162,6 +167,8 @@ func TestATokenWorksAsThePasswordUntilItIsRevoked(t *testing.T) {
 	})
 }
 
+// The audit log records opened sessions, writes, denied requests and failed logins on the ZooKeeper port, with the
+// client's address, but not successful reads. Neither it nor the server's log contains a password or znode data.
 func TestWritesDenialsAndFailedLoginsAreAudited(t *testing.T) {
 	var lines testutil.Buffer
 	var log *audit.Log

@@ -35,6 +35,8 @@ func TestAnAbandonedHandshakeLeavesTheNewerConnectionAlone(t *testing.T) {
 	})
 }
 
+// Config.MaxSessionTimeout caps the timeout of new and resumed sessions on the ZooKeeper port, and appears in conf. A
+// session that is opened through another protocol may have a longer timeout.
 func TestMaxSessionTimeoutAppliesOnlyToTheZooKeeperPort(t *testing.T) {
 	const limit = 40 * time.Second
 	withCluster(t, setup{server: func(c *Config) { c.MaxSessionTimeout = limit }}, func(t *testing.T, cluster *testCluster) {
@@ -51,7 +53,9 @@ func TestMaxSessionTimeoutAppliesOnlyToTheZooKeeperPort(t *testing.T) {
 	})
 }
 
-// The digests are those that ZooKeeper 3.8.0 derives.
+// Digest credentials with no colon or several, an empty part, a newline or invalid UTF-8 get the identities that
+// ZooKeeper 3.8.0 derives. Another client gains access to their znodes with the same credentials, but not with
+// different ones.
 func TestUnusualDigestCredentialsGetTheSameIdentitiesAsInZooKeeper(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		for credentials, digest := range map[string]string{

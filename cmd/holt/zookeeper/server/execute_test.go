@@ -7,7 +7,8 @@ import (
 	"holt/sessions/service"
 )
 
-// An allocation for each request adds about a third to the CPU time of a pipelined read.
+// The executor handles a ping without allocating. An allocation for each request would add about a third to the CPU
+// time of a pipelined read.
 func TestHandlingAPingDoesNotAllocate(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		cluster.connect(0)

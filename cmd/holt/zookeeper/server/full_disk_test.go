@@ -8,6 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// While the disks of all members are full, a client can still open a session on the leader or a follower, log in, read,
+// delete and close the session. A create gets SystemError.
 func TestANewClientCanReadAndDeleteWhileTheDiskIsFull(t *testing.T) {
 	withCluster(t, setup{raft: raftfsmtest.Config{Members: 3, DiskReserve: 1 << 20}}, func(t *testing.T, cluster *testCluster) {
 		cluster.connect(0).ok(multi(opMulti, create("/junk", 0), create("/more", 0)))

@@ -81,8 +81,8 @@ func FuzzDecoder(f *testing.F) {
 	})
 }
 
-// FuzzServer sends any input on a connection that has a session. No input may crash the server, be proposed as an invalid
-// transaction, or leave anything behind.
+// FuzzServer sends any input on a connection that has a session. No input may crash the server, make it log an error or
+// an unexpected disconnect, or leave units of an admission limit in use.
 func FuzzServer(f *testing.F) {
 	addSamples(func(input []byte) { f.Add(input) })
 	f.Fuzz(func(t *testing.T, input []byte) {
@@ -96,7 +96,7 @@ func FuzzServer(f *testing.F) {
 		conn := must(network.Dialer("192.0.2.1")(t.Context(), "tcp", "member:2181"))
 		conn.Write(frame(0, int64(0), 60_000, int64(0), nil))
 		if readFrame(conn) == nil {
-			t.Fatalf("no handshake: %s", log)
+			t.Fatalf("the server did not respond to the handshake; its log is:\n%s", log)
 		}
 		complete, _, _ := scanFrames(input, MaxFrameBytes)
 		go conn.Write(append(slices.Clone(input[:complete]), frame(0, opCloseSession)...))

@@ -89,6 +89,9 @@ func TestZooKeeperAndHTTPClientsShareALockQueue(t *testing.T) {
 	}
 }
 
+// Every member's HTTP API lists a ZooKeeper session with its name and address, but only the member that it is connected
+// to adds the connection and its number of watches. The session's list of watches omits a znode that the HTTP caller
+// may not read.
 func TestHTTPListsSessionsWithTheirConnectionsAndWatches(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

@@ -21,6 +21,8 @@ func (r waitCounter) StateAt(ctx context.Context, z znode.Zxid) (*znode.State, e
 	return r.Reader.StateAt(ctx, z)
 }
 
+// Without clients, the ZooKeeper port does not wait for new states with StateAt, which would ask the leader for prompt
+// commit notices. A client that connects after such an idle period still receives its events.
 func TestTheZooKeeperPortWaitsForChangesOnlyWhileItHasClients(t *testing.T) {
 	var waits atomic.Int64
 	counted := setup{service: func(cfg *service.Config) { cfg.Reader = waitCounter{cfg.Reader, &waits} }}

@@ -42,8 +42,9 @@ func (c *testCluster) importLock(replace bool) {
 	must(node.Import(c.t.Context(), b.State(), replace))
 }
 
-// The timeout starts at the import. A client that reconnects just in time keeps its session, and the session of one that
-// does not reconnect expires and loses its ephemeral znode.
+// The timeout of a session from ZooKeeper starts at the import. A client that reconnects just in time keeps its
+// session. The session of one that does not reconnect expires, and the deletion of its ephemeral znode fires the other
+// client's watches.
 func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		time.Sleep(2 * testTimeout) // The time before the import must not count.
@@ -64,7 +65,9 @@ func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 	})
 }
 
-// After the import, a session that ZooKeeper had ended and one that was opened on holt before the import are both expired.
+// A handshake for a session of ZooKeeper gets no response until the data has been imported, and then resumes the
+// session. After the import, a session that ZooKeeper had ended and one that was opened on holt before the import are
+// both expired.
 func TestAZooKeeperSessionGetsNoResponseBeforeTheImportAndResumesAfterIt(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		holder, _, expired := zooKeeperClients()

@@ -47,8 +47,8 @@ func addressACL(entries int) encoded {
 	return list
 }
 
-// Multis of 5,000 ops are atomic on every member, and a multi that fills a whole request succeeds. ClickHouse creates a
-// znode for each partition in one multi, and deletes a table's blocks in another.
+// Multis of 5,000 ops are atomic on every member. A multiRead of 5,000 reads succeeds, and so does a multi that fills a
+// whole request. ClickHouse creates a znode for each partition in one multi, and deletes a table's blocks in another.
 func TestAMultiIsLimitedOnlyByTheSizeOfARequest(t *testing.T) {
 	tier.Slow(t)
 	withNewestVersion(t, threeMembers, func(t *testing.T, cluster *testCluster) {
@@ -78,6 +78,8 @@ func TestAMultiIsLimitedOnlyByTheSizeOfARequest(t *testing.T) {
 	})
 }
 
+// A multi whose end marker is missing gets MarshallingError and is not applied, whether it has maxShortItems ops or one
+// more.
 func TestALongMultiThatIsCutShortAppliesNothing(t *testing.T) {
 	withNewestVersion(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -124,6 +126,9 @@ func TestLongPathsAndACLsAreAccepted(t *testing.T) {
 	})
 }
 
+// With MaxDataBytes at its maximum, a client can write and read data of that size, and restore 6,000 long watches in
+// one request. One more byte of data gets BadArguments, and a request above the raised size limit closes the
+// connection.
 func TestTheRequestSizeLimitGrowsWithTheDataLimit(t *testing.T) {
 	tier.Slow(t)
 	withNewestVersion(t, withLargestValues(setup{}), func(t *testing.T, cluster *testCluster) {
@@ -151,8 +156,9 @@ func TestTheRequestSizeLimitGrowsWithTheDataLimit(t *testing.T) {
 	})
 }
 
-// Writes that exceed the limits of version 8 on ops, data, paths or ACLs are never proposed, because a member of that
-// version would stop at such an entry.
+// At cluster version 8, writes that exceed that version's limits on ops, data, paths or ACLs are rejected without being
+// proposed, because a member of that version would stop at such an entry. A read of a long path between two writes
+// still gets NoNode.
 func TestLargeWritesAreRejectedBeforeClusterVersion9(t *testing.T) {
 	withCluster(t, withLargestValues(setup{logVersion: command.VersionOf(znode.Version8Rules)}), func(t *testing.T, cluster *testCluster) {
 		c, member, long := cluster.connect(0), cluster.members[0], "/"+strings.Repeat("x", 4096)

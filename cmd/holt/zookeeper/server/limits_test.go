@@ -45,6 +45,8 @@ func TestABadFrameEndsOnlyItsConnection(t *testing.T) {
 	})
 }
 
+// If the server panics while it handles a write, it logs the panic and closes that client's connection. Another client
+// can still write.
 func TestAPanicEndsOnlyItsConnection(t *testing.T) {
 	withCluster(t, setup{logsErrors: true}, func(t *testing.T, cluster *testCluster) {
 		c, bystander := cluster.connect(0), cluster.connect(0)
@@ -95,6 +97,8 @@ func TestRequestsAboveALimitAreRejectedAndLoggedByName(t *testing.T) {
 	})
 }
 
+// While the member's limit on queued events is used up, a client with more than reservedEvents unsent events is
+// disconnected. A client that keeps up receives all of its events.
 func TestAClientThatFallsTooFarBehindItsEventsIsDisconnected(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		slow, prompt, member := cluster.connect(0), cluster.connect(0), cluster.members[0]
@@ -146,6 +150,8 @@ func TestThePortEnforcesAdmissionLimits(t *testing.T) {
 	})
 }
 
+// A write that exceeds a subtree's hard quota on znodes or bytes gets QuotaExceeded, also in a multi. A write that
+// exceeds the size limit of the whole tree gets SystemError, and a delete still succeeds.
 func TestThePortEnforcesQuotas(t *testing.T) {
 	limited := setup{capacity: raftfsm.Capacity{QuotaBytes: 4 << 20}}
 	withCluster(t, limited, func(t *testing.T, cluster *testCluster) {
@@ -166,6 +172,8 @@ func TestThePortEnforcesQuotas(t *testing.T) {
 	})
 }
 
+// While the disk is full, the creates in a pipeline get SystemError, but a read and a delete between them succeed. The
+// client can also resume its session.
 func TestAFullDiskRejectsOnlyTheWritesThatGrow(t *testing.T) {
 	withCluster(t, setup{raft: raftfsmtest.Config{DiskReserve: 1 << 20}}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

@@ -37,6 +37,9 @@ func signForPay(key jwttest.Key, lifetime time.Duration) string {
 	return key.Sign("billing", claims)
 }
 
+// A client keeps its connection and access by logging in with a new JWT before each one expires, also while the issuer
+// replaces its key. After the leader stops, it resumes its session on another member and resends all its JWTs in random
+// order. The expired ones do not count as failed logins.
 func TestASessionSurvivesTenJWTRotationsAndAFailover(t *testing.T) {
 	key, failures := jwttest.NewKey("first"), new(atomic.Int64)
 	issuers := jwttest.WriteIssuers(t, key)
@@ -103,6 +106,9 @@ func TestAJWTWith200GroupsCanWrite(t *testing.T) {
 	})
 }
 
+// A connection is closed when its JWT expires. After a reconnect, that JWT does not count as a failed login, but the
+// next read closes the connection again. The session survives and works with a new JWT. A JWT for another audience gets
+// AuthFailed, and the log does not contain the token.
 func TestAnExpiredJWTClosesItsConnectionAndThenGrantsNothing(t *testing.T) {
 	key, failures := jwttest.NewKey("k"), new(atomic.Int64)
 	trustingJWTs(t, jwttest.WriteIssuers(t, key), failures, func(t *testing.T, cluster *testCluster) {
@@ -115,7 +121,7 @@ func TestAnExpiredJWTClosesItsConnectionAndThenGrantsNothing(t *testing.T) {
 		c = handshake(t, cluster.dial(1), c)
 		c.ok(auth("x:" + token))
 		c.send(get("/pay"))
-		c.wantClosed(lingerTime) // Any code would stop kazoo for good.
+		c.wantClosed(lingerTime) // Any error code would stop kazoo permanently.
 		want(t, "failed logins", failures.Load(), 0)
 
 		// The session is still there for a client that has obtained a new JWT.

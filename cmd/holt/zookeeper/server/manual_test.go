@@ -24,6 +24,7 @@ func manualLimits(t *testing.T, heading string) map[string][]int64 {
 	return numbers
 }
 
+// The table of the ZooKeeper port's limits in docs/limits.md has the same numbers as the code.
 func TestManualHasTheLimitsOfThePort(t *testing.T) {
 	smallest, err := limits.New(limits.Config{MaxBytes: 64 << 20})
 	if err != nil {
@@ -49,6 +50,8 @@ func TestManualHasTheLimitsOfThePort(t *testing.T) {
 	}
 }
 
+// docs/limits.md correctly states how the size and the number of ops of a ZooKeeper request are limited when the data
+// limit is raised above 1 MiB.
 func TestManualHasTheLimitOfALargeRequest(t *testing.T) {
 	got := manualLimits(t, "| limit | with a value D above 1 MiB |")["Request on the ZooKeeper port"]
 	for _, d := range []int{2 * znode.DefaultDataBytes, znode.MaxDataBytes} {

@@ -54,6 +54,8 @@ func TestCreateReadSetAndDelete(t *testing.T) {
 	})
 }
 
+// getData returns null after a create or setData with null, and an empty buffer after a setData with empty data. The
+// stat's dataLength is 0 for both.
 func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -69,6 +71,8 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	})
 }
 
+// Each invalid or failing request gets its specific error code, such as NoNode, BadVersion or InvalidACL. The zxid does
+// not advance, and the connection stays usable. Extra bytes after a valid request are ignored.
 func TestRejectedRequestsChangeNothingAndKeepTheConnection(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -124,6 +128,8 @@ func TestSASLAndUnknownOpcodesAreRejectedAndCloseTheConnection(t *testing.T) {
 	})
 }
 
+// A successful multi returns a result for each op. A failed one reports its first failure and applies nothing. A
+// multiRead returns data or an error for each read, and ignores their watch flags.
 func TestMultiAndMultiReadReportEachItem(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

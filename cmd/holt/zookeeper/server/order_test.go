@@ -13,7 +13,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// One client pipelines 3,000 random requests to a follower. Its writes must also be batched into few Raft proposals.
+// One client pipelines 3,000 random requests to a follower. Each read sees exactly the writes that were sent before it,
+// and the writes are batched into at most a tenth as many Raft proposals.
 func TestAReadSeesEarlierWritesAndNoLaterOnes(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		follower := cluster.Followers()[0]
@@ -100,7 +101,8 @@ func TestPipelinedRequestsAreBatchedAndGetTheSameMessagesAsSerialOnes(t *testing
 	}
 }
 
-// Reads that are batched with writes draw on one limit for the whole server, and release their share afterwards.
+// Reads that are batched with writes draw on one limit for the whole server, and release their share afterwards. While
+// that limit is used up, a pipeline of writes and syncs still succeeds, but in more batches.
 func TestBatchedReadsShareALimit(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c, member := cluster.connect(0), cluster.members[0]
@@ -112,7 +114,7 @@ func TestBatchedReadsShareALimit(t *testing.T) {
 			c.send(slices.Repeat([]encoded{set("/a", ""), encode(opSync, "/a")}, pairs)...)
 			for range 2 * pairs {
 				if m := c.next(); m.code != codeOK {
-					t.Fatalf("request %d failed with %v", m.xid, m.code)
+					t.Fatalf("request %d got the code %v, want success", m.xid, m.code)
 				}
 			}
 			c.ok(opSync, "/a") // The last batch has been released once this is answered.
@@ -157,7 +159,7 @@ func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
 		for responses := 0; responses < 2*rounds; {
 			m := c.next()
 			if m.zxid < position || m.xid == eventXid && m.zxid == c.lastZxid {
-				t.Fatalf("a message with xid %d and zxid %d follows zxid %d", m.xid, m.zxid, position)
+				t.Fatalf("a message with xid %d and zxid %d follows zxid %d, want zxid order with each event before the responses of its zxid", m.xid, m.zxid, position)
 			}
 			position = m.zxid
 			switch {
@@ -187,6 +189,8 @@ func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
 	})
 }
 
+// A client's create has been applied, but its response is delayed while another caller deletes the znode. The client
+// receives NodeCreated, the response and NodeDeleted in that order.
 func TestALaterEventWaitsForTheResponseToAnEarlierWrite(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

@@ -9,7 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The names are longer than the estimate, so each response outgrows the executor's buffer and then a borrowed one.
+// Pipelined getChildren and multiRead responses with about 6,000 long names arrive intact, also after a child is
+// deleted. The names are longer than the server estimates, so each response outgrows the executor's buffer and then a
+// borrowed one.
 func TestLongListsOfChildrenArriveIntactBetweenOtherResponses(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		var names []string

@@ -115,6 +115,8 @@ func TestSASLNamesMatchACLsAndPolicies(t *testing.T) {
 	})
 }
 
+// If logins are required, a client that has completed a SASL login can write, becomes the session's user and may add a
+// digest login. A client in the middle of the SASL exchange is refused.
 func TestSASLSatisfiesRequiredLogins(t *testing.T) {
 	withSASL(t, true, func(t *testing.T, cluster saslCluster) {
 		kafka := cluster.connectAs("kafka")
@@ -129,8 +131,8 @@ func TestSASLSatisfiesRequiredLogins(t *testing.T) {
 	})
 }
 
-// The requests are a second login, replayed and truncated responses, and wrong credentials. The audit log records the failed
-// logins without any password.
+// A second SASL login, a replayed or truncated response, and wrong credentials each get an error and close the
+// connection. The audit log records the failed logins without any password.
 func TestBadSASLRequestsCloseTheConnection(t *testing.T) {
 	log := withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		first, replaying := cluster.connect(0), cluster.connect(0)
@@ -157,6 +159,9 @@ func TestBadSASLRequestsCloseTheConnection(t *testing.T) {
 	}
 }
 
+// After too many failures, the server disconnects SASL logins for that user from that address, even with the right
+// password, until a pause has passed. It also limits an address that tries many names, and a user who is guessed from
+// many addresses. One user's failures do not block other users at that address, or that user elsewhere.
 func TestFailedSASLLoginsAreRateLimited(t *testing.T) {
 	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		// try returns the result of a login. A rate-limited client is disconnected without one.
@@ -192,6 +197,8 @@ func TestFailedSASLLoginsAreRateLimited(t *testing.T) {
 	})
 }
 
+// When a user is removed from the JAAS file, that user's connection is closed. A remaining user stays connected, and a
+// newly added one can log in.
 func TestRemovingASASLUserClosesItsConnections(t *testing.T) {
 	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		kafka, ann := cluster.connectAs("kafka"), cluster.connectAs("ann")
@@ -203,6 +210,8 @@ func TestRemovingASASLUserClosesItsConnections(t *testing.T) {
 	})
 }
 
+// After its user is removed from the JAAS file, a session expires within two timeouts although its client keeps
+// reconnecting. By then, the client has received nothing for at least two thirds of a timeout.
 func TestTheSessionOfARemovedSASLUserExpires(t *testing.T) {
 	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		c := cluster.connectAs("kafka")

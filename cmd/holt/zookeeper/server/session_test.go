@@ -10,6 +10,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A handshake opens a session whose timeout is clamped to the allowed range. The right ID and password resume it and
+// close its old connection, and wrong ones get the response for an expired session. A client that has seen a later zxid
+// than the member gets no response.
 func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		for size, request := range map[int]encoded{36: frame(0, int64(0), 5000, int64(0), nil), 37: frame(0, int64(0), 5000, int64(0), "", true)} {
@@ -47,7 +50,7 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 }
 
 // Once a session has been resumed on another member, a delayed write from its old connection is not applied, and that
-// connection is closed.
+// connection is closed. An old connection that is idle is closed too.
 func TestAReconnectFencesTheWritesOfTheOldConnection(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		old := cluster.connect(0)
@@ -83,6 +86,8 @@ func TestAnUnknownOutcomeClosesTheConnectionAndStopsLaterWrites(t *testing.T) {
 	})
 }
 
+// After the leader crashes or freezes, an idle and a writing client of the followers keep their connections and
+// sessions. The write succeeds and fires the idle client's watch.
 func TestAnElectionDoesNotDisconnectTheClientsOfFollowers(t *testing.T) {
 	for name, fault := range map[string]func(*testCluster, int){"crash": (*testCluster).Crash, "freeze": (*testCluster).Freeze} {
 		t.Run(name, func(t *testing.T) {
@@ -102,8 +107,10 @@ func TestAnElectionDoesNotDisconnectTheClientsOfFollowers(t *testing.T) {
 	}
 }
 
-// A client assumes that its session is alive until it has received nothing for two thirds of the timeout. Here, its member
-// is cut off from the leader, but can still serve local reads.
+// A client assumes that its session is alive until it has received nothing for two thirds of the timeout. If its member
+// is cut off from the leader, that time passes before the session expires, although the member could still serve local
+// reads. The member closes the connection early enough for the client to reach another one, and answers no new
+// handshake.
 func TestAClientOfAnIsolatedMemberTimesOutBeforeItsSessionExpires(t *testing.T) {
 	for name, pause := range map[string]time.Duration{"busy": 10 * time.Millisecond, "idle": 3 * testTimeout} {
 		t.Run(name, func(t *testing.T) {
@@ -140,6 +147,8 @@ func TestAClientOfAnIsolatedMemberTimesOutBeforeItsSessionExpires(t *testing.T) 
 	}
 }
 
+// Reads keep a session alive without pings. The session expires one timeout after the last read, or at most a second
+// later.
 func TestASessionLastsForItsTimeoutAfterTheLastRequest(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c, other := cluster.connect(0), cluster.connect(0)

@@ -151,6 +151,8 @@ func TestTheSessionOfARevokedClientExpiresDespiteReconnects(t *testing.T) {
 	}
 }
 
+// Changing a user's password closes the connection. The client keeps its session and ephemeral znode if it logs in with
+// the new password half a timeout later, even after a failed login with the old one.
 func TestAPasswordRotationKeepsTheSession(t *testing.T) {
 	users := &editableUsers{}
 	withCluster(t, users.setup(threeMembers, true), func(t *testing.T, cluster *testCluster) {
@@ -204,7 +206,8 @@ func TestASessionThatNeverLogsInIsShortLived(t *testing.T) {
 	})
 }
 
-// Logins are required. A client at another address can still connect and log in.
+// If logins are required, one address can open only half of MaxProvisionalSessions, the limit on sessions that have not
+// logged in yet. A client at another address can still connect and log in.
 func TestOneAddressGetsHalfOfTheLimitOnSessionsWithoutALogin(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
@@ -222,8 +225,9 @@ func TestOneAddressGetsHalfOfTheLimitOnSessionsWithoutALogin(t *testing.T) {
 	})
 }
 
-// Like go-zookeeper, these clients do not ping during a login, and reconnect if it takes two thirds of their timeout. Each
-// account's password must be hashed only once.
+// Hundreds of clients move to a member that needs three session timeouts to verify their passwords. All of them keep
+// their sessions and log in, and each account's password is hashed only once. Like go-zookeeper, these clients do not
+// ping during a login, and reconnect if it takes two thirds of their timeout.
 func TestSessionsSurviveSlowPasswordVerificationAfterAReconnect(t *testing.T) {
 	tier.Slow(t)
 	const accounts = 20
@@ -349,6 +353,7 @@ func TestAStalePasswordDoesNotLockOutItsAddress(t *testing.T) {
 	})
 }
 
+// The four-letter word dump shows the logged-in user after a connection's session ID.
 func TestDumpNamesTheUserOfAConnection(t *testing.T) {
 	allWords := setup{server: func(c *Config) { c.Words = []string{"*"} }}
 	withCluster(t, new(editableUsers).setup(allWords, false), func(t *testing.T, cluster *testCluster) {

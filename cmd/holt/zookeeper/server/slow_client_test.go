@@ -21,6 +21,8 @@ func (c *client) createWithSize(path string, size int) {
 	c.ok(opCreate, path, strings.Repeat("x", size), openACL, znode.Persistent)
 }
 
+// A client whose pipelined responses take more than three session timeouts to arrive receives all of them and keeps its
+// ephemeral znode. Afterwards, the connection holds no reserved memory.
 func TestAClientOnASlowLinkKeepsItsConnectionAndSession(t *testing.T) {
 	for name, tt := range map[string]struct{ rate, size, reads int }{
 		"a few requests for much data":     {rate: 200_000, size: 100_000, reads: 50},
@@ -41,7 +43,7 @@ func TestAClientOnASlowLinkKeepsItsConnectionAndSession(t *testing.T) {
 					want(t, "size of the data", len(c.response().Text()), tt.size)
 				}
 				if took := time.Since(start); took < 3*testTimeout {
-					t.Errorf("the responses took only %v, so the link was not slow", took)
+					t.Errorf("the responses took only %v, want at least %v for a slow link", took, 3*testTimeout)
 				}
 				c.ok(get("/lock"))
 				time.Sleep(testTimeout / 2) // A ping returns the read buffer to its idle size.
@@ -72,7 +74,9 @@ func TestOutputProgressKeepsAConnectionAliveWhileItsPingsAreUnread(t *testing.T)
 	})
 }
 
-// The client's member is cut off from the leader while output waits in its send buffer.
+// A member is cut off from the leader while output for a slow client waits in its send buffer. That output must not
+// keep the client believing in its session: the client's read timeout passes at least a tenth of the session timeout
+// before the session expires.
 func TestAClientWithBufferedOutputTimesOutBeforeItsSessionExpires(t *testing.T) {
 	for name, tt := range map[string]struct{ rate, reads int }{
 		"the writer is blocked":           {rate: 8000, reads: 1000},
@@ -105,6 +109,8 @@ func TestAClientWithBufferedOutputTimesOutBeforeItsSessionExpires(t *testing.T) 
 	}
 }
 
+// When the session of a client on a slow link is killed, its connection ends at once instead of delivering the buffered
+// responses.
 func TestKillingASessionDiscardsItsOutput(t *testing.T) {
 	s, nextLink := withLinks(setup{})
 	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
@@ -147,6 +153,7 @@ func TestAClientThatPingsButNeverReadsIsDisconnected(t *testing.T) {
 	})
 }
 
+// Shutdown returns within a second although a stalled or slow client has thousands of responses left to receive.
 func TestASlowClientDoesNotDelayShutdown(t *testing.T) {
 	for name, rate := range map[string]int{"stalled": 0, "slow": 100_000} {
 		t.Run(name, func(t *testing.T) {
@@ -185,6 +192,8 @@ func TestASilentClientGetsItsEventsAtOnce(t *testing.T) {
 	})
 }
 
+// A client sends nothing, but keeps receiving watch events, which renew its session. The session still expires within
+// about two timeouts after the last request, and only after the client's own read timeout has passed.
 func TestEventsKeepADeadClientsSessionForAtMostOneMoreTimeout(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c, other := cluster.connect(0), cluster.connect(0)

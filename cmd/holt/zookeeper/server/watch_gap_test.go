@@ -22,7 +22,8 @@ func triggers(e znode.Event, key watchKey) bool {
 	return true
 }
 
-// After random writes, gap.mayHaveFired is true for every watch that their events would trigger, and false for watches in a
+// If the event buffer no longer has some events, gap.mayHaveFired must tell from the tree which watches they could have
+// fired. After random writes, it is true for every watch that their events would trigger, and false for watches in a
 // subtree that has not changed.
 func TestAnEventBufferGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *testing.T) {
 	rng, machine := rand.New(rand.NewPCG(1, 53)), znode.NewMachine()
@@ -56,7 +57,7 @@ func TestAnEventBufferGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *te
 			}
 			for _, p := range []string{"/quiet", "/quiet/a", "/quiet/missing/a"} {
 				if g.mayHaveFired(watchKey{p, kind}) {
-					t.Fatalf("mayHaveFired(%s, %d) = true, although nothing has changed there", p, kind)
+					t.Fatalf("mayHaveFired(%s, %d) = true, want false because nothing has changed there", p, kind)
 				}
 			}
 		}

@@ -8,6 +8,9 @@ import (
 	"holt/sessions/limits"
 )
 
+// For one sequence of changes, exists, data, child, persistent and recursive watches each receive exactly the expected
+// events, and overlapping watches cause no duplicates. Setting a watch does not advance the zxid, and closing a
+// connection releases its watches.
 func TestEachKindOfWatchFiresForItsOwnEvents(t *testing.T) {
 	const (
 		created, changed, deleted = "NodeCreated /a", "NodeDataChanged /a", "NodeDeleted /a"
@@ -60,6 +63,8 @@ func TestEachKindOfWatchFiresForItsOwnEvents(t *testing.T) {
 	})
 }
 
+// When a session is closed on one member, a watcher on another member receives NodeDeleted for its ephemeral znode
+// without sending a request. The closing client gets its own event before the response to closeSession.
 func TestAnIdleClientReceivesEventsFromOtherMembers(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		owner, c := cluster.connect(0), cluster.connect(1)
@@ -75,6 +80,8 @@ func TestAnIdleClientReceivesEventsFromOtherMembers(t *testing.T) {
 	})
 }
 
+// checkWatches finds and removeWatches removes a watch by its type or by the type "any", and both return NoWatcher if
+// none matches. A removed watch does not fire, and another client's watch on the same znode still does.
 func TestCheckAndRemoveWatchesAffectOnlyTheCallersWatches(t *testing.T) {
 	const childType, dataType, anyType, persistentType, recursiveType = 1, 2, 3, 4, 5
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
@@ -100,6 +107,8 @@ func TestCheckAndRemoveWatchesAffectOnlyTheCallersWatches(t *testing.T) {
 	})
 }
 
+// When a client restores its watches on another member, those whose znodes have changed since its last zxid fire before
+// the response to setWatches2. The other watches, including persistent ones, fire for later changes.
 func TestSetWatchesReportsWhatChangedDuringAReconnect(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		old, writer := cluster.connect(0), cluster.connect(2)

@@ -20,6 +20,8 @@ func (c *testCluster) word(member int, word string) string {
 	return string(response)
 }
 
+// With all four-letter words enabled, ruok, srvr, stat, mntr, conf, dump and the others respond in ZooKeeper's formats.
+// Their lists of watches and ephemeral znodes omit a path that is protected by an ACL, and kill gets no response.
 func TestFourLetterWordsReturnTheExpectedText(t *testing.T) {
 	withCluster(t, setup{server: func(c *Config) { c.Words = []string{"*"} }}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -95,6 +97,8 @@ func TestFourLetterWordsResetStatisticsButNotMetrics(t *testing.T) {
 	})
 }
 
+// By default, the four-letter word conf hides the data directory and shows members by name. It shows the directory and
+// their addresses if conf is listed in Config.Words.
 func TestConfShowsTheDataDirectoryAndPeerAddressesOnlyIfExplicitlyEnabled(t *testing.T) {
 	for _, chosen := range [][]string{nil, {"conf"}} {
 		dir := t.TempDir()
