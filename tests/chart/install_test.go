@@ -147,9 +147,10 @@ func addOperatorKinds(kube *kubetest.Server) {
 	}
 }
 
-// The chart's installation and upgrade scenarios run against a real Kubernetes API server and controllers. The API server
-// accepts no anonymous requests, and its issuer has no discovery document, so a member can get the JWT signing keys only in
-// the way that the chart configures.
+// Releases of the chart are installed, scaled, upgraded, rolled back and reinstalled against a real Kubernetes API
+// server and controllers. The test stands in for the kubelet, and checks which hooks run, which pods restart and which
+// changes are refused. The API server accepts no anonymous requests, and its issuer has no discovery document, so a
+// member can get the JWT signing keys only in the way that the chart configures.
 func TestInstallInARealControlPlane(t *testing.T) {
 	tier.Long(t)
 	kube := kubetest.New(t, bin)
@@ -165,6 +166,8 @@ func TestInstallInARealControlPlane(t *testing.T) {
 	}
 }
 
+// testDefaultRelease checks that scaling restarts no pod, while a change of a setting or of TLS restarts all of them. A
+// reinstallation must keep the generated secrets and the number of voters.
 func testDefaultRelease(n *namespace) {
 	upgrade := func(values string) []string {
 		return []string{"upgrade", "holt", chartDir, "--reuse-values", "--set=" + values}
@@ -211,7 +214,7 @@ func testDefaultRelease(n *namespace) {
 	n.helm("install", "holt", chartDir, imageValue)
 	n.awaitPods("holt", 3)
 	if !maps.Equal(n.get("secrets/holt-auth").data(), secret) {
-		n.t.Error("the generated secrets have changed")
+		n.t.Error("the reinstallation changed the generated secrets, want them kept")
 	}
 }
 
@@ -223,6 +226,8 @@ func testScaleDownComparesVolumeSizes(n *namespace) {
 	n.awaitPods("holt", 1)
 }
 
+// testProductionRelease scales a release with the production values down, and then logs in to a real member with a
+// service account token.
 func testProductionRelease(n *namespace) {
 	install := func(values string) {
 		n.helm("upgrade", "--install", "holt", chartDir, imageValue, productionValues, "--set="+values)
@@ -234,7 +239,7 @@ func testProductionRelease(n *namespace) {
 	n.wantHooks("holt-access", "holt-resize")
 	n.wantRestarts("scaling down", pods, 1, false)
 	if !maps.Equal(n.get("secrets/holt-auth").data(), secret) {
-		n.t.Error("the generated secrets have changed")
+		n.t.Error("the upgrade changed the generated secrets, want them kept")
 	}
 
 	// A real member runs with the installed objects, and with the files that the kubelet would project into its pod.
@@ -260,6 +265,8 @@ func testProductionRelease(n *namespace) {
 	}
 }
 
+// testExistingSecret checks that an incomplete Secret is refused, and that an upgrade restarts the pods after a change
+// of the superuser's password or of the backup credentials, but not after a change of the users file.
 func testExistingSecret(n *namespace) {
 	install := []string{"upgrade", "--install", "holt", chartDir, imageValue, "--set=auth.existingSecret=mine,backup.location=s3://b,backup.existingSecret=s3"}
 	n.kube.Create(n.path("secrets"), `{"metadata":{"name":"s3"},"stringData":{"AWS_SECRET_ACCESS_KEY":"first"}}`)
@@ -276,6 +283,7 @@ func testExistingSecret(n *namespace) {
 	}
 }
 
+// testTwoReleases checks that two releases whose long names differ only in the last character can share a namespace.
 func testTwoReleases(n *namespace) {
 	for _, release := range []string{strings.Repeat("x", 52) + "a", strings.Repeat("x", 52) + "b"} {
 		for range 2 { // The second run is an upgrade, which has another hook.
@@ -292,7 +300,8 @@ func testTwoReleases(n *namespace) {
 	}
 }
 
-// The released manifest also shows that the namespace really rejects pods.
+// testManifestUpgrade applies docs/kubernetes.yaml over the released manifest, and expects three pods. The pods of the
+// released manifest must be rejected, which shows that the namespace enforces its Pod Security level.
 func testManifestUpgrade(n *namespace) {
 	apply := func(manifest string) {
 		for _, o := range parseObjects(n.t, manifest) {

@@ -203,10 +203,12 @@ func (r *localRelease) runHook(id, want string) {
 	r.t.Helper()
 	env, args := r.prepare(r.objects.get(r.t, id))
 	if out := r.run(env, args...); !strings.Contains(out, want) {
-		r.t.Errorf("%s printed %q, want %q", id, out, want)
+		r.t.Errorf("%s printed %q, want output that contains %q", id, out, want)
 	}
 }
 
+// A local member starts with the configuration that the chart renders for one replica and otherwise default values. Its
+// probes, the resize hook and holt status succeed.
 func TestAMemberRunsWithTheDefaultValues(t *testing.T) {
 	t.Parallel()
 	r := newLocalRelease(t, render(t, "holt", "--set=replicas=1"), "127.0.0.1:0")
@@ -215,8 +217,9 @@ func TestAMemberRunsWithTheDefaultValues(t *testing.T) {
 	r.run(r.member.Env, "status") // This is the first command in the notes.
 }
 
-// A local member runs with the rendered configuration. The test checks its environment, the hooks, TLS under every host
-// name, a service account login, and that only an authenticated scrape gets the metrics.
+// A local member runs with the configuration that the chart renders from the production values and
+// testdata/every-value.yaml. The test checks its environment, the resize and access hooks, TLS under every host name, a
+// service account login, and that only an authenticated scrape gets the metrics.
 func TestAMemberRunsWithAllChartValuesSet(t *testing.T) {
 	t.Parallel()
 	key, apiCertificate := jwttest.NewKey("k"), issueCertificate(t, kubetest.Host)
@@ -245,7 +248,7 @@ func TestAMemberRunsWithAllChartValuesSet(t *testing.T) {
 	r.runHook("Job/holt-resize", "the membership matches")
 	r.runHook("Job/holt-access", "+ user ann")
 	if got := r.run(r.member.Env, "access", "export"); !strings.Contains(got, "group:k8s:pay:cdrwa") || !strings.Contains(got, "10000000") {
-		t.Errorf("the access file was not applied:\n%s", got)
+		t.Errorf("holt access export printed the following, want the policy and the quota of the access file:\n%s", got)
 	}
 
 	password := all.get(t, "Secret/holt-auth").data()["superuser-password"]
@@ -277,7 +280,7 @@ func TestAMemberRunsWithAllChartValuesSet(t *testing.T) {
 		t.Errorf("the scrape returned %d without holt_voters 1: %s", status, body)
 	}
 	if !strings.Contains(body, `holt_subtree_quota_usage{kind="hard",path="/pay"`) {
-		t.Error("the scrape lacks the quota of /pay, which the scraper may not read")
+		t.Error("the scrape lacks the quota of /pay, want it included although the scraper may not read that znode")
 	}
 	if status, body := r.get("https", "/metrics", secure, func(*http.Request) {}); status != http.StatusUnauthorized {
 		t.Errorf("an anonymous scrape got %d, want 401: %.200s", status, body)

@@ -24,7 +24,8 @@ func TestTheChartPassesLint(t *testing.T) {
 	}
 }
 
-// With its default values, the chart renders the expected objects, with three replicas and the default limits and ports.
+// With its default values, the chart renders exactly the ten expected objects. The test also checks the number of
+// replicas, the update partition, the memory limit, the maximum session timeout and the ZooKeeper port.
 func TestDefaultValues(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt")
@@ -78,6 +79,8 @@ func TestTheChartRendersAsASubchartAndOmitsEmptyUserAndGroupIDs(t *testing.T) {
 	}
 }
 
+// helm template fails for missing, unknown, malformed or contradictory chart values, and its error identifies the
+// problem.
 func TestBadValuesAreRejected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -117,8 +120,9 @@ func TestBadValuesAreRejected(t *testing.T) {
 	}
 }
 
-// Each environment variable of a member is set by the chart or allowed in the value "settings", except for a few that do not
-// apply to pods. The chart has no HOLT_ variable that holt does not know.
+// Each environment variable of a member is set by the chart or allowed in the value "settings", except for a few that
+// do not apply to pods. Conversely, each HOLT_ variable in the chart is a variable of a member or one of three client
+// variables.
 func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
 	t.Parallel()
 	var real []string
@@ -140,13 +144,14 @@ func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
 	notForPods := []string{"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_PEER_SECRET", "HOLT_SEED", "HOLT_SEED_VALUES", "HOLT_SEED_SLASHES"}
 	for _, name := range real {
 		if known[name] == nil && !slices.Contains(notForPods, name) {
-			t.Errorf("add %s to the settings in values.schema.json", name)
+			t.Errorf("holt has the variable %s, but the chart does not; add it to the settings in values.schema.json", name)
 		}
 	}
 }
 
-// Changing the log level or the backup interval changes the rendered pods and the revision. Changing the replica counts, the
-// access file or the token audience does not.
+// Changing the log level or the backup interval changes the rendered pod templates, and the revision that the chart
+// passes to the resize hook. Changing the replica counts, the access file or the token audience changes neither of
+// them, nor the certificate.
 func TestOnlySomeValuesRestartTheMembers(t *testing.T) {
 	t.Parallel()
 	podsWith := func(values string) (pods, revision string) {
@@ -198,6 +203,9 @@ func TestSecretsAppearOnlyInSecrets(t *testing.T) {
 	}
 }
 
+// The label selectors of the Services, the disruption budget, the StatefulSet, the spreading rules and the
+// NetworkPolicy match exactly the intended pods of their release, and no pod of another release. Of the two Services,
+// the ServiceMonitor selects only the headless one.
 func TestSelectorsMatchOnlyTheirOwnPods(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt", productionValues, everyValue)
@@ -232,7 +240,7 @@ func TestSelectorsMatchOnlyTheirOwnPods(t *testing.T) {
 		}
 		slices.Sort(ids)
 		if got := strings.Join(ids, " "); got != c.want {
-			t.Errorf("%s selects %s, want %s", c.name, got, c.want)
+			t.Errorf("%s selects %q, want %q", c.name, got, c.want)
 		}
 	}
 	scraped := all.get(t, "ServiceMonitor/holt").at("spec selector matchLabels")
@@ -291,7 +299,8 @@ func TestTheAlertRulesAndTheDashboardMatchTheirSourceFiles(t *testing.T) {
 	}
 }
 
-// The last column of the table for users of Bitnami's chart must name values that exist.
+// docs/kubernetes.md has a table that maps the values of Bitnami's chart to those of holt's chart. Each value in holt's
+// column must exist in values.schema.json.
 func TestTheValuesOfTheManualExist(t *testing.T) {
 	t.Parallel()
 	schema := parse(t, readFile(t, chartDir, "values.schema.json"))

@@ -172,9 +172,9 @@ func TestOneAddressSurvivesAFollowerThatIsCutOff(t *testing.T) {
 	testFollowerFails(t, cutOff, tcpBalancer, dnsName)
 }
 
-// A client keeps its session when three of its four addresses stop responding, although a lease has time for only three
-// sequential attempts. This happens when several members fail together, or when other requests keep moving the client back
-// to a frozen member.
+// A client keeps its session when three of its four addresses stop responding, although the session timeout leaves time
+// for only three renewal attempts in sequence. This happens when several members fail together, or when other requests
+// keep moving the client back to a frozen member.
 func TestARenewalTriesEveryAddress(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -196,8 +196,8 @@ func TestARenewalTriesEveryAddress(t *testing.T) {
 	}
 }
 
-// Clients keep their sessions, lock queue positions and live values through a member list, a TCP balancer, a DNS name,
-// nginx and HAProxy.
+// Clients keep their sessions, lock queue positions and live values when the follower that they use is killed, frozen
+// or partitioned. They reach the cluster through a member list, a TCP balancer, a DNS name, nginx or HAProxy.
 func TestEveryAccessSurvivesAFailedFollower(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -297,8 +297,8 @@ var (
 
 // start runs the cell in the background, and gives it a moment, so that a slow machine does not start all cells at once.
 func (c *matrixCell) start(zxid uint64) {
-	// On the busy machine of the gate, a sync can be too slow. The warning is then the specified result, but proves nothing. The
-	// gate's member stays cut off, so another attempt meets the same old state. The long tier repeats nothing.
+	// On a busy machine, a sync can be too slow. The client then correctly warns of a stale read, which proves nothing. In the
+	// short test the member stays partitioned, so another attempt meets the same old state. The long tests make one attempt.
 	attempts := harness.Size(3, 1)
 	if requiresSync.MatchString(c.script) {
 		attempts = 1
@@ -438,8 +438,9 @@ func TestScriptsBesideAFollowerThatIsCutOff(t *testing.T) {
 	runMatrix(t, cutOffMember, "follower", false)
 }
 
-// Subcommands, shell recipes and short programs see the latest write under each fault of their first endpoint, as
-// follower and as leader.
+// Subcommands, shell recipes and short programs see the latest write, although their first endpoint is a follower or a
+// leader that is partitioned, lagging, frozen or killed. The case of a partitioned follower also runs with TLS and
+// logins.
 func TestScriptsBesideAnyBadMember(t *testing.T) {
 	tier.Long(t)
 	for _, fault := range memberFaults {

@@ -187,6 +187,8 @@ var documentOptionCases = []struct {
 	{name: "typed ops", write: documentCall{Method: "ops", Body: "2", Type: "string"}, want: `{"a":"2","created":"2","put":"2"}`},
 }
 
+// The Go, Python and TypeScript clients write and read a document with each option, such as prune, dry run, an ETag or
+// an idempotency key. Each must report the expected changes and warnings, and get the expected document or error code.
 func TestEveryDocumentOptionWorksInEveryClientLibrary(t *testing.T) {
 	t.Parallel()
 	forEachLanguage(t, func(t *testing.T, language string) {
@@ -215,7 +217,7 @@ func TestEveryDocumentOptionWorksInEveryClientLibrary(t *testing.T) {
 			value, err := json.Marshal(read.Value)
 			check(t, err)
 			if got := cmp.Or(written.Code, read.Code, string(value)); got != c.want {
-				t.Errorf("%s: writing and reading the document returned %s, want %s %s", c.name, got, c.want, written.Message+read.Message)
+				t.Errorf("%s: writing and reading the document returned %s, want %s; error message: %q", c.name, got, c.want, written.Message+read.Message)
 			}
 		}
 	})

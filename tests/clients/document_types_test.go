@@ -16,8 +16,9 @@ import (
 	"holt/tests/tier"
 )
 
-// After curl or holt apply uploads a YAML file, each client library reads the values on which PyYAML and js-yaml agree. The
-// two parsers disagree exactly on the keys that begin with "disputed".
+// After curl or holt apply uploads a YAML file, each client library reads the values on which PyYAML and js-yaml agree.
+// The two parsers disagree exactly on the keys that begin with "disputed". The test also compares one mapping in the
+// output of holt get --document.
 func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
 	t.Parallel()
 	const systemPython = "/usr/bin/python3"

@@ -20,8 +20,9 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// A live document never shows half an update. While the document is invalid, deleted or unreadable, it keeps the last
-// good value and is marked stale. The history is disabled, so the events of a burst lack their data.
+// A live document is a client's parsed copy of a subtree that a watch keeps current. It never shows half an update, and
+// ignores a new ephemeral znode. While the document is invalid, deleted or unreadable, it keeps the last good value and
+// is marked stale. The history is disabled, so the events of a burst lack their data.
 func TestLiveDocumentShowsOnlyWholeGoodReleases(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -70,6 +71,7 @@ func TestLiveDocumentShowsOnlyWholeGoodReleases(t *testing.T) {
 	})
 }
 
+// The first Python and TypeScript examples in docs/documents.md run against a member and print the expected values.
 func TestTheDocumentsPageExamplesRun(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -102,8 +104,8 @@ func randomJSON(rng *rand.Rand, depth int) string {
 	return "[" + randomJSON(rng, depth-1) + pick(",", ",\n ") + randomJSON(rng, depth-1) + pick("]", "]\n")
 }
 
-// Reading a random subtree as a document and writing it back changes nothing, in Go, Python and TypeScript. The last two
-// also check that another document's ETag fails with BadVersion.
+// Reading a random subtree as a document and writing it back changes nothing, in Go, Python and TypeScript. In Python
+// and TypeScript, the test also checks that a write with another document's ETag fails with BadVersion.
 func TestRandomDocumentsAreWrittenBackUnchanged(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()

@@ -18,6 +18,7 @@ import (
 
 func exampleFile(name string) string { return filepath.Join(bin.Root, "docs", "example", name) }
 
+// The two Python unit tests of the example application in docs/example pass.
 func TestExamplePassesItsOwnTests(t *testing.T) {
 	t.Parallel()
 	out, err := command(t, []string{pathWithHolt()}, python(), "-B", "-m", "unittest", "discover", exampleFile("")).CombinedOutput()
@@ -26,8 +27,8 @@ func TestExamplePassesItsOwnTests(t *testing.T) {
 	}
 }
 
-// The example's run script starts holt, the application and the worker. After SIGTERM, neither server responds and the
-// temporary directory is gone.
+// The script docs/example/run starts holt, the application and the worker. After SIGTERM, neither holt nor the
+// application responds, and the temporary directory is gone.
 func TestExampleStartsWithOneCommand(t *testing.T) {
 	t.Parallel()
 	log := harness.NewLog(t, "example")

@@ -11,7 +11,8 @@ import (
 	"holt/tests/harness"
 )
 
-// BenchmarkBurstInAGroup compares the CPU time that a client needs when all of 500 and of 5,000 instances are replaced.
+// BenchmarkBurstInAGroup measures the CPU time that a Python or TypeScript client needs to follow a service discovery
+// group while all of its instances are replaced. It compares groups of 500 and 5,000 instances.
 func BenchmarkBurstInAGroup(b *testing.B) {
 	for language, program := range map[string][]string{"python": {python(), "group_reader.py"}, "typescript": {"node", "group_reader.js"}} {
 		for _, reader := range []string{"polls", "iterates"} {

@@ -118,8 +118,8 @@ func followMany(t *testing.T, language string, n int, f fault) *driver {
 	return d
 }
 
-// 700 live values use a bounded number of threads and connections. A single URL with all their paths would be too long
-// for the proxy.
+// In Python and TypeScript, 700 live values (watched copies of znodes) all receive an update, and use at most 20
+// threads and 20 connections. The proxy would reject a single URL with all their paths as too long.
 func TestLiveValuesShareStreams(t *testing.T) {
 	t.Parallel()
 	for _, language := range []string{"python", "typescript"} {
@@ -127,7 +127,8 @@ func TestLiveValuesShareStreams(t *testing.T) {
 	}
 }
 
-// The test follows 2,000 live values and logs the client's CPU usage during an idle minute. It sets no limit on that usage.
+// In Python and TypeScript, 2,000 live values all receive an update, and use at most 20 threads and 20 connections. The
+// test then logs the client's CPU usage during an idle minute, but sets no limit on it.
 func TestCostOfIdleLiveValues(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -148,7 +149,8 @@ func TestCostOfIdleLiveValues(t *testing.T) {
 	}
 }
 
-// Locks in the document's subtree cause no fetch, and the fetch after a stream reset carries no ETag.
+// A client downloads a live document once at the start and once for an update, but not when locks in its subtree are
+// acquired and released. After a reset of the watch stream, it downloads the document again without sending an ETag.
 func TestLiveDocumentIsFetchedOnlyAfterAChangeOrAReset(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -187,7 +189,7 @@ func TestLiveDocumentIsFetchedOnlyAfterAChangeOrAReset(t *testing.T) {
 		release(1)
 		d.awaitLast("value", "1", "current")
 		if got := reads.Swap(0); got != 2 {
-			t.Errorf("two releases and 20 locks caused %d reads, want 2", got)
+			t.Errorf("two versions of the document and 20 locks caused %d reads, want 2", got)
 		}
 
 		// ETags repeat after a wipe, so the first read after a reset must be unconditional.
@@ -196,7 +198,7 @@ func TestLiveDocumentIsFetchedOnlyAfterAChangeOrAReset(t *testing.T) {
 		d.proxies.set(healthy)
 		d.eventually("has read again after a reset", func() bool { return reads.Load() > 0 })
 		if conditionalReads.Load() > 0 {
-			t.Error("the read after a reset had an ETag")
+			t.Error("the read after a reset sent If-None-Match, want an unconditional read")
 		}
 	})
 }

@@ -78,6 +78,8 @@ deleted /app/counter
 	check(t, err)
 }
 
+// The Python examples in docs/clients.md run as one program and print the expected output. The section Recipes must
+// have four examples of at most five lines each.
 func TestTheManualsPythonExamplesRun(t *testing.T) {
 	t.Parallel()
 	writeExamples(t, "clients.md", "python", "examples.py", `
@@ -88,7 +90,8 @@ def serve(): print("registered", client.members("/services/api").value["host-1"]
 	runExamples(t, python(), "examples.py")
 }
 
-// The examples are compiled against the package's declarations, without Node's.
+// The TypeScript examples in docs/clients.md compile without Node's type declarations, run as one program and print the
+// expected output. The section Recipes must have four examples of at most five lines each.
 func TestTheManualsTypeScriptExamplesRun(t *testing.T) {
 	t.Parallel()
 	writeExamples(t, "clients.md", "ts", "examples.ts", `

@@ -78,7 +78,8 @@ func TestTheTypeScriptPackagePassesItsTestSuite(t *testing.T) {
 	runTypeScriptSuite(t, bin)
 }
 
-// A CommonJS project compiles and runs without Node's ability to require an ES module, which Jest lacks too.
+// A CommonJS program that imports the TypeScript package compiles and reads a znode, even if Node's support for
+// requiring an ES module is disabled. Jest lacks that support too.
 func TestTypeScriptPackageInACommonJSProject(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -140,7 +141,9 @@ func TestPythonPackageInstallsFromAClone(t *testing.T) {
 		HOLT_ENDPOINTS=`+m.URL+` PYTHONPATH=site "$PYTHON" -c 'import holt; holt.Client().put("/greeting", "hello")'`))
 }
 
-// The test downloads each version of npm, the compiler, and a Node.js that all those versions support.
+// The documented commands install the TypeScript package from a clone of the repository, and it then works with both
+// import and require. A tarball is tried with npm 10 to 12, and a git URL with npm 10 and 11. The test downloads those
+// versions of npm, the compiler and Node.js.
 func TestTypeScriptPackageInstallsFromAClone(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

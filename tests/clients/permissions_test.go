@@ -32,8 +32,9 @@ func (g grantor) grant(path, perms string) {
 	check(g.t, err)
 }
 
-// In each client, a lock holder without the read permission warns once, and a registration needs no read permission. After a
-// brief denial or a rejected login, a holder still notices that its lock has been deleted.
+// In each client, a lock holder without the read permission warns once, and a deleted registration is recreated without
+// that permission. Both repeat a denied read at most once a minute. After a single denial or a rejected login, a holder
+// does not warn, and still notices that its lock has been deleted.
 func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -41,7 +42,7 @@ func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	root, err := client.New(client.Config{Endpoints: []string{m.URL}, User: "root", Password: "root"})
 	check(t, err)
 	t.Cleanup(root.Close)
-	// The subtests mostly sleep, so they share this test's place among the parallel tests.
+	// The subtests mostly sleep, so they run concurrently and count as one parallel test.
 	var subtests sync.WaitGroup
 	defer subtests.Wait()
 	for _, language := range implementations {

@@ -62,6 +62,8 @@ func shellRecipes(t *testing.T) string {
 	return readPage(t, "recipes.sh") + "H=${HOLT_ENDPOINTS%%,*}/v1\n"
 }
 
+// The Python and TypeScript examples in docs/queues.md print the expected output. The shell recipes in docs/recipes.sh
+// renew the claim of a long job, and can take an item from a queue that has reached its hard quota.
 func TestTheQueuesPageExamplesRun(t *testing.T) {
 	t.Parallel()
 	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + bin.NewMember(t, "a").Start().Ready().URL}
@@ -124,7 +126,7 @@ type queueWorker struct {
 	endpoints []string
 	log       *harness.Log
 	cmd       *exec.Cmd
-	claims    atomic.Int64 // the claims that it has been told of
+	claims    atomic.Int64 // the successful claims whose responses were not dropped
 	finishes  atomic.Int64
 	refusing  atomic.Bool  // whether its proxies respond to finishes and returns with 404
 	refusals  atomic.Int64 // the requests that a proxy has refused or a member has denied
@@ -192,8 +194,10 @@ func (w *queueWorker) signal(t *testing.T, s syscall.Signal) {
 	check(t, syscall.Kill(-w.cmd.Process.Pid, s))
 }
 
-// Queue workers are frozen and killed at random. Every job is still finished, and only by the worker that last claimed
-// it. HOLT_TEST_SEED selects the faults, although the timing still varies.
+// Queue workers that use curl, the command line and each library are frozen and killed in a random order, while leaders
+// fail and responses are lost. Every job is still finished, and only by the worker that last claimed it. A worker
+// without the permission to delete items claims none. HOLT_TEST_SEED selects the faults, although the timing still
+// varies.
 func TestWorkersUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
@@ -324,7 +328,7 @@ func checkJobs(t *testing.T, c *client.Client, since uint64, uids map[string]str
 				holder := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(tokens[item]) })
 				finisher := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(m.Zxid) }) // It may be unknown.
 				if uids[item] == "" || holder < 0 || !slices.Contains(released, item) || finisher >= 0 && finisher != holder {
-					t.Fatalf("%s with UID %q was finished by worker %d with %v, but last claimed by worker %d", item, uids[item], finisher, m.Events, holder)
+					t.Fatalf("%s with UID %q was finished by worker %d with %v, and last claimed by worker %d; want a known item that its last claimant finishes", item, uids[item], finisher, m.Events, holder)
 				}
 				if workers[holder].library {
 					want = append(want, "/results/"+uids[item], fmt.Sprint("/results/", uids[item], "/", tokens[item]))

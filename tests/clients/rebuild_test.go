@@ -126,18 +126,19 @@ func TestClientsOutlastARebuild(t *testing.T) {
 	m.Env["HOLT_AWAIT_DATA"] = "true"
 	d.rebuild()
 	if status := d.holt("status"); !strings.Contains(status, "awaiting data") || !strings.Contains(status, "lineage") {
-		t.Errorf("holt status shows no state or no lineage:\n%s", status)
+		t.Errorf("holt status printed the following, want the state \"awaiting data\" and a lineage:\n%s", status)
 	}
 	if zktest.Word(zktest.Addr(m), "isro") == "rw" {
-		t.Error("the ZooKeeper port reports that it serves clients")
+		t.Error("the ZooKeeper port responds to isro with rw, although the member awaits data")
 	}
 	d.restore()
 	m.Restart().Ready()
 	d.holt("get", "/mode") // The variable can stay set.
 }
 
-// After a member of this or the previous release is wiped, holt render logs a remedy. Running clients continue once the
-// backup is restored.
+// A member of this or the previous release is wiped and restarted without HOLT_AWAIT_DATA. A running holt render logs
+// the advice to restore the backup or restart the client. Running clients do not use the empty tree, and continue once
+// the backup is restored.
 func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -154,8 +155,9 @@ func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 	}
 }
 
-// Live values stay stale even when the wiped cluster's zxid passes their position. They update again after a restore, and
-// keep updating after a restart and after holt recover.
+// After a cluster is wiped, the clients' live values keep their old data and are marked stale, even when new writes
+// take the cluster past the last zxid that the clients saw. The values update again after a restore, and keep updating
+// after a restart and after holt recover.
 func TestWatchesDoNotResumeInAWipedCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

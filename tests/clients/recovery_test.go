@@ -42,8 +42,9 @@ var recoveries = []recovery{
 	{name: "dead name server", run: (*fleet).loseNameServer},
 }
 
-// Services in every library and on the command line recover by themselves with the default settings. No two running
-// instances hold one role, and none loses a role while it can reach a healthy quorum.
+// Services in every library and on the command line recover by themselves with the default settings from a dead holder
+// or waiter, a frozen member, a partitioned leader, a full outage and a dead name server. No two running instances hold
+// the same role (a leadership, a lock or a queue claim), and none loses a role while it can reach a healthy quorum.
 func TestServicesRecoverWithTheDefaults(t *testing.T) {
 	tier.Long(t)
 	// The subtests mostly sleep, so they run together. Their many processes leave no capacity for other tests.

@@ -18,8 +18,9 @@ import (
 	"holt/tests/harness"
 )
 
-// Each rule of docs/design/client-rules.md names a shared scenario, or else a test in each of Go, Python and TypeScript.
-// The command line uses the Go library, and takes part in the scenarios for the rules that it implements itself.
+// Each rule in docs/design/client-rules.md has an entry in the table below, and the tests that the entry names exist.
+// An entry names a shared scenario, or else a test in each of Go, Python and TypeScript. The command line uses the Go
+// library, and takes part in the scenarios for the rules that it implements itself.
 func TestEveryRuleHasTests(t *testing.T) {
 	random := []string{"TestClientsUnderRandomFaults"}
 	closing := []string{"TestOnlyARequestedCloseOutlastsAnOutage", "test_lost_session_is_closed_only", "a lost session is closed only"}
@@ -83,7 +84,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 	}
 	rules := regexp.MustCompile(`(?m)^(?:\d+\. )?\*\*([^*[]+)`).FindAllStringSubmatch(readPage(t, "design/client-rules.md"), -1)
 	if len(rules) != len(tests) {
-		t.Errorf("the page has %d rules, and the table has %d", len(rules), len(tests))
+		t.Errorf("the page has %d rules and the table has %d, want the same number", len(rules), len(tests))
 	}
 	for _, match := range rules {
 		rule := strings.TrimRight(match[1], " .:")
@@ -107,7 +108,7 @@ func TestRulesWithScriptedResponses(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	// The subtests mostly sleep, so they share this test's place among the parallel tests.
+	// The subtests mostly sleep, so they run concurrently and count as one parallel test.
 	var subtests sync.WaitGroup
 	defer subtests.Wait()
 	for _, language := range implementations {
@@ -172,7 +173,7 @@ func writeMovesOnWithItsKey(d *driver, _ *harness.Member, path string) {
 			refuse(w, http.StatusTooManyRequests, "throttled", "")
 		default:
 			if pause := time.Since(throttled); pause < 900*time.Millisecond || keys[0] == "" || keys[2] != keys[0] {
-				d.t.Errorf("the write was repeated after %v with the keys %q, want one second and one key", pause, keys)
+				d.t.Errorf("the write was repeated after %v with the keys %q, want a pause of one second and the same non-empty key", pause, keys)
 			}
 			next.ServeHTTP(w, r)
 		}
@@ -269,7 +270,7 @@ func lostLockSaysWhy(d *driver, _ *harness.Member, path string) {
 			secrets.Store(id, true)
 			requireAnnouncedTimeout(d, r, shortSession/4)
 			if r.Header.Get("Holt-Zxid") != "" {
-				d.t.Error("a keepalive has the header Holt-Zxid")
+				d.t.Error("a keepalive has the header Holt-Zxid, want none")
 			}
 		}
 		refuse(w, http.StatusServiceUnavailable, "no_leader", "the quorum is lost")
@@ -280,7 +281,7 @@ func lostLockSaysWhy(d *driver, _ *harness.Member, path string) {
 	}
 	for id := range secrets.Range {
 		if d.log.Has(id.(string)) {
-			d.t.Error("a message contains the ID of a session")
+			d.t.Error("the client's output reveals the secret ID of a session")
 		}
 	}
 }

@@ -45,7 +45,9 @@ func awaitWaiter(t *testing.T, m *harness.Member, path string) (waiter wire.Lock
 	return waiter
 }
 
-// A holder that cannot renew its session learns that it has lost the lock before a waiter acquires it.
+// A holder whose renewals or their responses are lost learns that it has lost the lock before a waiter acquires it. A
+// holder that is suspended during the takeover reports the lock as not held as soon as it resumes. The next holder gets
+// a higher fencing token.
 func TestHolderLearnsOfALossBeforeTheNextHolderStarts(t *testing.T) { testLossOfALock(t, bin) }
 
 func testLossOfALock(t *testing.T, server *harness.Binary) {
@@ -94,7 +96,9 @@ func testLossOfALock(t *testing.T, server *harness.Binary) {
 	})
 }
 
-// A write is applied, not applied or of unknown outcome, and the error says which.
+// Each client library distinguishes three failures of a write. A rejected write fails with no_node, and a write that
+// all members refuse with 503 fails with behind and is not applied. An applied write whose responses are lost fails
+// with outcome_unknown, even if other members refuse its retries.
 func TestOutcomesAreDistinct(t *testing.T) { testOutcomes(t, bin) }
 
 func testOutcomes(t *testing.T, server *harness.Binary) {
@@ -191,19 +195,22 @@ func TestWaitersLeaveAMemberThatIsCutOff(t *testing.T) {
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { cutOff.begin(s, m) })
 }
 
-// Lock waiters and watches move to another member without losing their queue positions or events.
+// Lock waiters and watches move to another member without losing their queue positions or events. A later read fails if
+// the healthy members refuse it too.
 func TestClientLibrariesLeaveAFrozenMember(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { freeze.begin(s, m) })
 }
 
-// Lock waiters and watches move to another member without losing their queue positions or events.
+// Lock waiters and watches move to another member without losing their queue positions or events. A later read fails if
+// the healthy members refuse it too.
 func TestWaitersLeaveAKilledMember(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { kill.begin(s, m) })
 }
 
-// Lock waiters and watches move to another member without losing their queue positions or events.
+// Lock waiters and watches move to another member without losing their queue positions or events. A later read fails if
+// the healthy members refuse it too.
 func TestWaitersLeaveAMemberThatRespondsWith503(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(_ *harness.Split, _ *harness.Member, drivers []*driver) {
@@ -213,7 +220,8 @@ func TestWaitersLeaveAMemberThatRespondsWith503(t *testing.T) {
 	})
 }
 
-// Lock waiters and watches move to another member without losing their queue positions or events.
+// Lock waiters and watches move to another member without losing their queue positions or events. A later read fails if
+// the healthy members refuse it too.
 func TestWaitersLeaveAMemberWhoseResponsesNeverArrive(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(_ *harness.Split, _ *harness.Member, drivers []*driver) {
@@ -224,7 +232,8 @@ func TestWaitersLeaveAMemberWhoseResponsesNeverArrive(t *testing.T) {
 }
 
 // The member can still dial the others, but receives nothing from the leader. Lock waiters and watches move to another
-// member without losing their queue positions or events.
+// member without losing their queue positions or events. Afterwards, the clients accept no stale read from the lagging
+// member.
 func TestWaitersLeaveAMemberThatFallsBehind(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { s.BlockInbound(m) })

@@ -14,6 +14,8 @@ import (
 	"holt/tests/harness"
 )
 
+// The example program in httpapi/clients/sse continues its watch on another member, and prints each written value once
+// and in order, including one that was written while it had no stream.
 func TestTheSSEExampleResumesAfterItsMemberStops(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "sse")

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Running clients switch to the seed's data and get higher fencing tokens after a wipe. tests/docker has the long version
-// of this test, with containers, a browser and kazoo.
+// After a member is wiped and restarted with HOLT_SEED, running clients switch to the seed file's data, register again
+// and get higher fencing tokens. tests/docker has the long version of this test, with containers, a browser and kazoo.
 func TestClientsOutlastAWipeWithASeed(t *testing.T) {
 	t.Parallel()
 	d := startDrill(t, bin, 1)

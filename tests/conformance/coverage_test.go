@@ -95,7 +95,7 @@ func TestEveryOpcodeHasARow(t *testing.T) {
 				return isCall && request.opcode == opcode
 			})
 			if implemented != covered {
-				w.t.Errorf("opcode %d: implemented = %t, but has a row in zookeeperRows = %t", opcode, implemented, covered)
+				w.t.Errorf("opcode %d: implemented = %t, but has a row in zookeeperRows = %t; want both or neither", opcode, implemented, covered)
 			}
 		}
 	})

@@ -140,8 +140,8 @@ func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 	}
 }
 
-// Fourteen clients stop reading large responses, each from a different version of a 12 MiB tree. The heap must grow by at
-// most 114 MiB, so the member cannot keep all of those versions.
+// Fourteen clients stop reading large responses, each from a different version of a 12 MiB tree. The heap must grow by
+// 12 to 114 MiB, so the member keeps at least one of those versions, but not all of them.
 func TestSlowReadersKeepALimitedNumberOfOldStates(t *testing.T) {
 	tier.Slow(t)
 	const requests, stateMiB = 14, 12
@@ -156,7 +156,7 @@ func TestSlowReadersKeepALimitedNumberOfOldStates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withWorld(t, options{}, func(w *world) {
 				if grown, _ := w.heapGrowth(open, requests, stateMiB); grown > limitMiB || grown < stateMiB {
-					t.Errorf("%d slow readers keep %d MiB, want %d to %d", requests, grown, stateMiB, limitMiB)
+					t.Errorf("%d slow readers keep %d MiB, want %d to %d MiB", requests, grown, stateMiB, limitMiB)
 				}
 			})
 		})

@@ -142,7 +142,9 @@ func (o *outcome) grewTree() bool {
 
 func allRows() []row { return slices.Concat(httpRows(), zookeeperRows(), budgetRows()) }
 
-// Each request in the conformance table is checked against every rule that applies to it, unless its row is exempt.
+// The conformance table lists HTTP and ZooKeeper requests. Each must succeed for an authorized caller, and obey every
+// rule that applies to it, unless its row is exempt. The rules cover ACLs, policies, logins, revoked access, expired
+// sessions, data limits, quotas, the audit log and the authors in the history.
 func TestEveryRuleHoldsForEveryRequest(t *testing.T) {
 	for _, r := range allRows() {
 		t.Run(strings.ReplaceAll(r.request.String(), "/", "|"), func(t *testing.T) { // A slash would separate subtests.

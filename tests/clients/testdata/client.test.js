@@ -80,6 +80,8 @@ function test(name, body) {
   });
 }
 
+// Binary data and names with special characters are read back as written. Deleting their parent fails unless it is
+// recursive.
 test("data and names survive unchanged", async ({ client, path }) => {
   const cases = { "a b?c#d%2F+&\\": new Uint8Array([255, 0]), empty: new Uint8Array(), größe: new TextEncoder().encode("\ufeffgröße") };
   for (const [name, data] of Object.entries(cases)) {
@@ -112,7 +114,7 @@ test("text keeps a byte order mark", async ({ client, path }) => {
   assert.equal((await client.get(path)).text, "\ufeffa");
 });
 
-test("a transaction is atomic", async ({ client, path }) => {
+test("a failed transaction applies nothing, and a successful one returns the result of each op", async ({ client, path }) => {
   await assert.rejects(client.transaction().create(path).check("/missing").commit(), (error) => error.problem.failed === 1);
   const transaction = client.transaction().checkAbsent(path).create(path, "", { ttl: 600_000 });
   const results = await transaction.set(path, "x", { ifMatch: 0 }).get(path).delete(path).commit();
@@ -125,13 +127,13 @@ test("put in a transaction creates or replaces a znode, and rejects ifMatch", as
   assert.throws(() => client.transaction().put(path, "3", { ifMatch: 0 }), holt.BadArguments);
 });
 
-test("children span several pages", async ({ client, path, connect, relay }) => {
+test("children() returns all names of a listing that has several pages", async ({ client, path, connect, relay }) => {
   const endpoints = await relay((r) => forward({ ...r, url: `${r.url}${r.url.includes("?") ? "&" : "?"}limit=2` }));
   for (const name of "abcde") await client.create(`${path}/${name}`, "", { parents: true });
   assert.equal((await connect({ endpoints }).children(path)).join(""), "abcde");
 });
 
-test("bad input changes nothing", async ({ client, path }) => {
+test("put rejects a bad path, key or value without writing, and the constructor rejects bad endpoints", async ({ client, path }) => {
   for (const bad of ["", "relative", "/a/../b", "/a//b", "/a\n", "/\ud800"]) await assert.rejects(client.put(bad, "x"), holt.BadArguments);
   await assert.rejects(client.put(path, "x", { key: "a\r\nb" }), holt.BadArguments);
   await assert.rejects(client.put(path, { json: true }), TypeError);
@@ -151,6 +153,7 @@ test("a write that was never sent fails with Unavailable or AbortError", async (
   assert.equal(await client.exists(path), undefined);
 });
 
+// A refused request to open a session reports no key.
 test("a refused write reports its idempotency key, and a refused retry is OutcomeUnknown", async ({ path, connect, relay }) => {
   const refusal = { status: 503, headers: { "Holt-Zxid": "1", "Retry-After": "60" }, body: '{"code":"no_leader"}' };
   const client = connect({ endpoints: await relay(() => refusal) });
@@ -170,6 +173,8 @@ test("an aborted write that is retried with its idempotency key is applied once"
   assert.equal((await client.children(path)).length, 1, "the create and its retry must leave exactly one znode");
 });
 
+// A write whose responses are lost is retried with its idempotency key. The retry fails with OutcomeUnknown while the
+// member refuses it, and returns the original result once the member responds, even after the session is closed.
 test("a repeated write stays unknown until a member settles it", async ({ client, path, connect, relay }) => {
   let respond = forward;
   const session = await connect({ endpoints: await relay((request) => respond(request)), timeout: 2000 }).session();
@@ -189,6 +194,8 @@ test("a write is not retried after five minutes", async ({ t, path, connect, rel
   assert.equal(advance(0), 301_000, `the write was sent ${advance(0) / 301_000} times, want once`);
 });
 
+// A response without the header Holt-Zxid may come from a proxy, so the write fails with OutcomeUnknown whether the
+// status is 200, 502 or 503.
 test("only a member can confirm or deny a write", async ({ path, connect, relay }) => {
   for (const status of [200, 502, 503]) {
     const endpoints = await relay(() => ({ status, body: '{"stat":{}}' }));
@@ -196,12 +203,14 @@ test("only a member can confirm or deny a write", async ({ path, connect, relay 
   }
 });
 
-test("an outage is transient despite a wrong endpoint", async ({ connect, relay }) => {
+test("a read fails with Unavailable if one endpoint has no leader and the other is not a member", async ({ connect, relay }) => {
   const down = await relay(() => ({ status: 503, headers: { "Holt-Zxid": "1", "Retry-After": "60" }, body: '{"code":"no_leader"}' }));
   const wrong = await relay(() => ({ status: 404 }));
   for (const endpoints of [[down, wrong], [wrong, down]]) await assert.rejects(connect({ endpoints }).get("/"), holt.Unavailable);
 });
 
+// A client leaves its first endpoint when that stalls a read and fails its health check. Later reads return to that
+// endpoint only if a sync succeeds there.
 test("requests return only to a member that has a quorum", async ({ connect, relay }) => {
   const refusal = { status: 503, headers: { "Holt-Zxid": "0" }, body: '{"code":"no_leader"}' };
   const outage = async (hasQuorum) => {
@@ -267,6 +276,8 @@ function withSync(value, create) {
   }
 }
 
+// By default, a client sends no sync and may read stale data. After sync(), it reads the latest write. A misspelled
+// value of HOLT_SYNC is rejected.
 test("a sync is sent only on request", async ({ client, path, connect, relay }) => {
   await client.put(path, "new");
   const seen = [];
@@ -278,6 +289,8 @@ test("a sync is sent only on request", async ({ client, path, connect, relay }) 
   assert.throws(() => withSync("require", connect), /HOLT_SYNC/);
 });
 
+// With HOLT_SYNC=required, reads and watches fail with Unavailable until a sync succeeds. Later reads need no quorum. A
+// signal aborts the wait for the sync.
 test("a required sync precedes the first read", async ({ client, path, connect, relay }) => {
   await client.put(path, "new");
   const noQuorum = () => ({ status: 503, headers: { "Holt-Zxid": "0", "Retry-After": "600" }, body: '{"code":"no_leader"}' });
@@ -343,6 +356,8 @@ test("the lease counts from sending", async ({ t, connect, relay }) => {
   assert.equal(session.alive, false, "the session is still alive a whole timeout after its request was sent");
 });
 
+// A blocked request ends at its timeout or signal. A holder can commit a fenced write, a released lock reports
+// LockLost, and a later holder gets a higher fencing token.
 test("an exclusive lock admits one holder, and a semaphore admits up to its limit", async ({ client, path }) => {
   const first = await client.withLock(path, async (lock) => {
     await assert.rejects(client.lock(path, { timeout: 0 }), holt.LockTimeout);
@@ -368,6 +383,8 @@ test("deleting a lock's znode causes LockLost and makes its fenced writes fail",
   await assert.rejects((await client.session()).withLock(path, work), holt.LockLost);
 });
 
+// A lock request is delayed until the client has given up and withdrawn it. When it finally arrives, it gets 404, and
+// the lock stays free.
 test("a delayed request cannot take an abandoned lock", async ({ client, path, connect, relay }) => {
   const controller = new AbortController();
   let [delayed, released] = [undefined, false];
@@ -395,12 +412,14 @@ test("leader() reports each winner of an election", async ({ client, path }) => 
   await eventually(() => leader.value?.text === "b");
 });
 
-test("an unreadable leader is an error", async ({ client, path }) => {
+test("leader() fails with NoAuth if the caller may not read the znode of the leader", async ({ client, path }) => {
   await client.create(path);
   await client.elect(path, "secret", { acl: ["world:anyone:a"] });
   await assert.rejects(client.leader(path), holt.NoAuth);
 });
 
+// A watch can begin with the initial state or replay events from a past zxid. A watch from a future zxid fails with
+// Unavailable.
 test("a watch reports events until it is aborted", async ({ client, connect, path }) => {
   const [{ czxid }, controller] = [await client.put(path, "a"), new AbortController()];
   const watch = await client.watch(path, { initial: true, signal: controller.signal });
@@ -421,6 +440,8 @@ test("a live group discards an initial state whose stream was cut off", async ({
   assert.deepEqual([...(await connect({ endpoints }).members("/g")).value.keys()], ["new"]);
 });
 
+// A live value keeps its last good value and reports an error while its znode is unparsable or deleted, and recovers
+// with the next valid data. live() fails for a missing znode, and closing the value ends its iterator.
 test("a live value keeps the last good state", async ({ client, path }) => {
   await assert.rejects(client.live(path, JSON.parse), holt.NoNode);
   await client.put(path, "1");
@@ -438,7 +459,7 @@ test("a live value keeps the last good state", async ({ client, path }) => {
   assert.equal((await values.next()).done, true, "the iterator did not end after close()");
 });
 
-test("a registration returns after its session has ended", async ({ client, path }) => {
+test("a registration is recreated after its session is killed, and removed when it is closed", async ({ client, path }) => {
   const [members, registration] = [await client.members(path), await client.register(`${path}/a`, "here")];
   await eventually(() => members.value.get("a") === "here");
   const first = await client.exists(registration.path);
@@ -448,6 +469,8 @@ test("a registration returns after its session has ended", async ({ client, path
   await eventually(() => members.value.size === 0);
 });
 
+// A second registration of a path replaces the first in one transaction, and the first is recreated once the second is
+// closed. A persistent znode is not replaced: register() fails with NodeExists.
 test("a newer registration takes over until it leaves", async ({ client, path }) => {
   const [old, watch, newer] = [await client.register(path, "old"), await client.watch(path), await client.register(path, "new")];
   await sleep(500);
@@ -461,6 +484,8 @@ test("a newer registration takes over until it leaves", async ({ client, path })
   await assert.rejects(client.register(path), holt.NodeExists);
 });
 
+// A client logs in over TLS with a password or a client certificate, and gets the permissions of that identity. A
+// client that does not trust the CA fails with Unavailable, and one without credentials with AuthFailed.
 test("a client logs in with a password or a certificate", async ({ path, connect }) => {
   const endpoints = SECURE_ENDPOINT;
   await assert.rejects(connect({ endpoints, timeout: 3_600_000 }).put(path, "x"), holt.Unavailable);
@@ -513,6 +538,7 @@ test("a session and a watch survive the rotation of a token", async ({ path, con
   await assert.rejects(connect({ ...options, token: old }).get("/"), holt.AuthFailed);
 });
 
+// An empty or invalid version condition, idempotency key or ACL is rejected instead of being treated as absent.
 test("empty arguments do not remove a condition", async ({ client, path }) => {
   await client.put(path, "old");
   for (const ifMatch of ["", NaN, null, {}]) {
@@ -547,7 +573,7 @@ test("late timers limit the copies of renewals but do not stop them", async ({ t
   assert.ok((await copiesAfter(timeout / 8)) > 0, "copies that have ended still count against the limit");
 });
 
-test("a browser reads two znodes at a time", async ({ relay }) => {
+test("the browser build of the client has two of ten concurrent reads in flight at a time", async ({ relay }) => {
   const web = await import(new URL("index.js", import.meta.resolve("holt-client")));
   let [inFlight, most] = [0, 0];
   const endpoints = await relay(async (request) => {
@@ -604,14 +630,14 @@ test("the time to start a burst does not count against its first call", async ({
   await write;
 });
 
-test("queued calls fail together during an outage", async ({ connect, relay }) => {
+test("500 queued reads time out against a silent member without each sending a request", async ({ connect, relay }) => {
   let requests = 0;
   const client = connect({ endpoints: await relay(() => new Promise(() => requests++)), timeout: 500 });
   await Promise.all(Array.from({ length: 500 }, () => assert.rejects(client.get("/"), holt.Unavailable)));
   assert.ok(requests < 500, `${requests} requests were sent for 500 calls, want fewer`);
 });
 
-test("a token function that hangs obeys the timeout and the signal", async ({ path, connect }) => {
+test("a call ends at its timeout or signal if the token function hangs, and passes on an error of that function", async ({ path, connect }) => {
   const token = () => new Promise(() => {});
   await assert.rejects(connect({ token, timeout: 100 }).put(path, "x"), holt.Unavailable);
   await assert.rejects(connect({ token, timeout: 3_600_000 }).get("/", { signal: AbortSignal.timeout(10) }), { name: "TimeoutError" });
@@ -641,7 +667,7 @@ test("live values keep updating in order while more are added", async ({ client,
   for (const history of histories) assert.deepEqual(history, [...new Set(history)].sort((a, b) => a - b));
 });
 
-/** It outlasts the suite, so only a close can end such a session. */
+/** This timeout outlasts the suite, so only a close can end such a session. */
 const LONG_SESSION = 600_000;
 const NO_LEADER = { status: 503, headers: { "Holt-Zxid": "0", "Retry-After": "3600" }, body: '{"code":"no_leader"}' };
 
@@ -662,7 +688,7 @@ function lose(t, hold) {
 
 const awaitEntries = (client, path, count) => eventually(async () => (await client.children(path)).length === count);
 
-test("a close is repeated after an outage", async ({ client, path, ...tools }) => {
+test("a lock and a registration that are released during an outage are removed once it ends", async ({ client, path, ...tools }) => {
   const [other, outage] = await connectWithOutage(tools);
   const lock = await other.lock(path);
   const registration = await other.register(`${path}/instance`);
@@ -674,7 +700,9 @@ test("a close is repeated after an outage", async ({ client, path, ...tools }) =
   await awaitEntries(client, path, 0);
 });
 
-test("a lost session is closed only on request", async ({ t, client, path, ...tools }) => {
+// When the client considers a session lost, the member keeps its lock. If the caller releases the lock during an
+// outage, the client closes the session once the outage ends.
+test("a lost session is closed only when the caller releases its lock or closes the client", async ({ t, client, path, ...tools }) => {
   const [other, outage] = await connectWithOutage(tools);
   const lock = await other.lock(path);
   lose(t, lock);
@@ -688,9 +716,11 @@ test("a lost session is closed only on request", async ({ t, client, path, ...to
   lose(t, await other.lock(path));
   const close = t.mock.method(http, "request");
   await other.close();
-  assert.ok(close.mock.calls.some((call) => call.arguments[1].method === "DELETE"), "the lost session was not closed");
+  assert.ok(close.mock.calls.some((call) => call.arguments[1].method === "DELETE"), "closing the client sent no DELETE request for the lost session");
 });
 
+// A worker's session is lost while it has two jobs. The client closes the session, which returns both items to the
+// queue, only after the second job has ended.
 test("a lost session is closed after its last job", async ({ t, client, path, ...tools }) => {
   const [worker] = await connectWithOutage(tools);
   for (const data of "ab") await client.enqueue(path, data);
@@ -702,6 +732,8 @@ test("a lost session is closed after its last job", async ({ t, client, path, ..
   for (const data of "ab") assert.equal(await client.take(path, (job) => job.text, { timeout: 60_000 }), data);
 });
 
+// An outage keeps a worker from finishing its job, and its session is then lost. The client closes that session once
+// the outage ends, so another worker can take the item.
 test("a session that is lost after its last job is closed", async ({ t, client, path, ...tools }) => {
   const [worker, outage] = await connectWithOutage(tools);
   await client.enqueue(path, "sweep");
@@ -717,7 +749,7 @@ test("a session that is lost after its last job is closed", async ({ t, client, 
   assert.equal(await client.take(path, (job) => job.text, { timeout: 60_000 }), "sweep");
 });
 
-test("pending closes do not prevent an exit", async ({ relay }) => {
+test("a program exits although its requests to close sessions hang, are dropped or are refused", async ({ relay }) => {
   const hang = () => new Promise(() => {});
   const drop = () => undefined;
   for (const fail of [hang, drop, () => NO_LEADER]) {

@@ -17,7 +17,9 @@ const client = new holt.Client({ onWarning() {} });
 let onResponse;
 subscribe("http.client.response.finish", ({ request }) => onResponse?.(request));
 
-test("an item costs three requests, and polls write nothing", async () => {
+// Enqueuing, claiming and finishing an item take one request each, after one request to open the session. Of three
+// takes from the empty queue, only the first sends a POST.
+test("an item costs three requests, and repeated polls of an empty queue only read", async () => {
   const methods = [];
   onResponse = ({ method, path }) => /keepalive|watch|readyz/.test(path) || methods.push(method);
   for (let i = 0; i < 5; i++) await client.enqueue("/cost", "sweep");
@@ -26,7 +28,7 @@ test("an item costs three requests, and polls write nothing", async () => {
   assert.deepEqual(methods, [...Array(1 + 5 * 3 + 1).fill("POST"), "GET", "GET"]);
 });
 
-test("UIDs match the shared vectors", async (t) => {
+test("enqueue derives the item UIDs that item_uids.json lists", async (t) => {
   const commit = t.mock.method(Object.getPrototypeOf(client.transaction()), "commit");
   for (const { id, path, uid } of JSON.parse(readFileSync(new URL("item_uids.json", import.meta.url), "utf8"))) {
     commit.mock.mockImplementation(async () => [{ path, stat: { czxid: id } }]);
@@ -59,7 +61,7 @@ test("an item whose onFinish transaction fails stays queued with the reason", as
   assert.match((await status("/rejected")).items[0].reason, /missing/);
 });
 
-test("a lost claim writes no result", async () => {
+test("a job whose claim was replaced fails with ClaimLost and does not commit its onFinish transaction", async () => {
   await client.enqueue("/lost", "sweep");
   const work = async (job) => {
     job.onFinish.create("/lost/result");
@@ -94,7 +96,7 @@ test("an abandoned claim is returned", async () => {
   await Promise.all([other, client.enqueue("/other", "")]);
 });
 
-test("many waits block no other call", async () => {
+test("enqueue succeeds while 80 waitFor and take calls of the same client are waiting, and they all finish", async () => {
   const names = Array.from({ length: 40 }, (_, i) => `/many/${i}`);
   const waits = names.flatMap((name) => [client.waitFor(name), client.take("/many", (job) => job.onFinish.create(job.text))]);
   await sleep(100);

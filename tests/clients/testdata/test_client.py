@@ -28,7 +28,7 @@ ENDPOINT = os.environ["HOLT_ENDPOINTS"]
 SECURE_ENDPOINT = os.environ["TEST_SECURE_ENDPOINT"]
 CERTS = pathlib.Path(os.environ["TEST_CERTS"])
 AS_ROOT = f"--endpoints {SECURE_ENDPOINT} --ca {CERTS}/ca.crt --user root --password-file {CERTS}/root.pw".split()
-LONG_SESSION = 600  # It outlasts the suite, so only a close can end such a session.
+LONG_SESSION = 600  # This timeout outlasts the suite, so only a close can end such a session.
 
 faulthandler.dump_traceback_later(240, exit=True)
 
@@ -59,7 +59,7 @@ def forward(method, target, headers, body):
 def lose(hold):
     """Makes the client give up the session of a lock or a job, while the member keeps it for LONG_SESSION."""
     with mock.patch("time.time", return_value=time.time() + LONG_SESSION):
-        assert not hold.held
+        assert not hold.held, "the lock or job is still held after its session timeout"
 
 
 def message(kind, **fields):
@@ -120,6 +120,9 @@ class Case(unittest.TestCase):
 
 class Znodes(Case):
     def test_data_and_names_survive_unchanged(self):
+        """Binary data and names with special characters are read back as written. Deleting their parent fails unless it
+        is recursive.
+        """
         for name, data in [("a b?c#d%2F+&", b"\xff\x00"), ("größe", "größe".encode()), ("empty", b"")]:
             path = f"{self.path}/{name}"
             self.assertEqual(self.client.create(path, data, parents=True), path)
@@ -148,6 +151,9 @@ class Znodes(Case):
         self.assertEqual(self.client.get(self.path).text, "8")
 
     def test_transaction_is_atomic(self):
+        """A failed transaction applies nothing, and its error names the failed op even after pickling. A successful one
+        returns the result of each op.
+        """
         with self.assertRaises(holt.NoNode) as caught:
             self.client.transaction().create(self.path).check("/missing").commit()
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).problem["failed"], 1)
@@ -155,17 +161,20 @@ class Znodes(Case):
         results = transaction.set(self.path, "x", if_match=0).get(self.path).delete(self.path).commit()
         self.assertEqual([result.data for result in results], [None, None, None, b"x", None])
 
-    def test_transaction_creates_or_replaces(self):
+    def test_put_in_a_transaction_creates_or_replaces_a_znode(self):
         results = self.client.transaction().put(self.path + "/a", "1", parents=True).put(self.path + "/a", "2").commit()
         self.assertEqual([result.stat.version for result in results], [0, 1])
 
-    def test_children_span_several_pages(self):
+    def test_children_returns_all_names_of_a_listing_with_several_pages(self):
         url = self.relay(lambda method, target, *rest: forward(method, target + "?&"["?" in target] + "limit=2", *rest))
         for name in "abcde":
             self.client.create(f"{self.path}/{name}", parents=True)
         self.assertEqual(self.connect(url).children(self.path), list("abcde"))
 
     def test_bad_input_changes_nothing(self):
+        """A write with a bad path, key or value, or an ephemeral create without a session, is rejected. The constructor
+        rejects bad endpoints.
+        """
         for path in ["", "relative", "/a/../b", "/a//b", "/a\n"]:
             self.assertRaises(holt.BadArguments, self.client.put, path, "x")
         self.assertRaises(holt.BadArguments, self.client.put, self.path, "x", key="a\r\nb")
@@ -179,6 +188,7 @@ class Znodes(Case):
             self.assertRaises(ValueError, holt.Client, endpoints)
 
     def test_empty_arguments_do_not_remove_a_condition(self):
+        """An empty if_match, idempotency key or ACL raises ValueError instead of being treated as absent."""
         self.client.put(self.path, "old")
         self.assertRaises(ValueError, self.client.put, self.path, "new", if_match="")
         self.assertRaises(ValueError, self.client.put, self.path, "new", key="")
@@ -189,13 +199,16 @@ class Znodes(Case):
 
 
 class Outcomes(Case):
-    def test_write_that_was_never_sent_is_not_unknown(self):
+    def test_write_that_was_never_sent_fails_with_unavailable(self):
         with socket.socket() as unused:
             unused.bind(("127.0.0.1", 0))
             client = self.connect(f"127.0.0.1:{unused.getsockname()[1]}", timeout=0.5)
             self.assertRaises(holt.Unavailable, client.put, self.path, "x")
 
     def test_refused_write_reports_its_key_and_its_repeat_is_unknown(self):
+        """A write that gets 503 raises Unavailable with its idempotency key, and a refused retry with that key raises
+        OutcomeUnknown. A refused request to open a session reports no key.
+        """
         refusal = 503, {"Holt-Zxid": "1", "Retry-After": "60"}, b'{"code":"no_leader"}'
         client = self.connect(self.relay(lambda *request: refusal))
         with self.assertRaises(holt.Unavailable) as caught:
@@ -205,7 +218,7 @@ class Outcomes(Case):
             client.session()
         self.assertIsNone(caught.exception.key)
 
-    def test_key_settles_an_unknown_outcome(self):
+    def test_write_with_an_unknown_outcome_is_applied_once_if_retried_with_its_key(self):
         client = self.connect(self.relay(lambda *request: forward(*request) and None), timeout=1)
         with self.assertRaises(holt.OutcomeUnknown) as caught:
             client.create(self.path + "/n-", sequential=True, parents=True)
@@ -213,6 +226,10 @@ class Outcomes(Case):
         self.assertEqual(len(self.client.children(self.path)), 1)
 
     def test_repeated_write_stays_unknown_until_a_member_settles_it(self):
+        """A write whose responses are lost is retried with its idempotency key. The retry fails with OutcomeUnknown
+        while the member refuses it, and returns the original result once the member responds, even after the session is
+        closed.
+        """
         def respond(*request):
             if state == "down":
                 return 503, {"Holt-Zxid": "1"}, b'{"code":"no_leader"}'
@@ -238,17 +255,21 @@ class Outcomes(Case):
         self.assertEqual(len(requests), 1)
 
     def test_only_a_member_can_confirm_or_deny_a_write(self):
+        """A response without the header Holt-Zxid may come from a proxy, so the write fails with OutcomeUnknown whether
+        the status is 200, 502 or 503.
+        """
         for status in (200, 502, 503):
             client = self.connect(self.relay(lambda *_, status=status: (status, {}, b'{"stat":{}}')), timeout=1)
             self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
 
-    def test_outage_is_transient_despite_a_wrong_endpoint(self):
+    def test_read_fails_with_unavailable_if_one_endpoint_has_no_leader_and_the_other_is_not_a_member(self):
         down = self.relay(lambda *_: (503, {"Holt-Zxid": "1", "Retry-After": "60"}, b'{"code":"no_leader"}'))
         wrong = self.relay(lambda *_: (404, {}, b""))
         for endpoints in ([down, wrong], [wrong, down]):
             self.assertRaises(holt.Unavailable, self.connect(endpoints).get, "/")
 
     def test_silent_address_leaves_time_for_the_next(self):
+        """A read succeeds through the second address of a host name if the first drops connection attempts."""
         client = self.connect("localhost:1", timeout=4)
         host, port = ENDPOINT.removeprefix("http://").split(":")
 
@@ -265,6 +286,9 @@ class Outcomes(Case):
                 eventually(can_read)
 
     def test_requests_return_only_to_a_member_that_has_a_quorum(self):
+        """A client leaves its first endpoint when that stalls a read and fails its health check. Later reads return to
+        that endpoint only if a sync succeeds there.
+        """
         for has_quorum in (True, False):
             with self.subTest(has_quorum=has_quorum):
                 self.assertEqual(self.member_after_an_outage(has_quorum), "near" if has_quorum else "far")
@@ -297,7 +321,7 @@ class Outcomes(Case):
         client.get("/")
         return served[-1]
 
-    def test_requests_return_after_a_refusal_or_the_copy_of_a_renewal(self):
+    def test_requests_return_to_the_first_endpoint_after_it_refused_a_write_or_stalled_a_renewal(self):
         for holds_renewals in (False, True):
             with self.subTest(holds_renewals=holds_renewals):
                 self.check_return(holds_renewals)
@@ -348,6 +372,7 @@ class Sync(Case):
         return self.relay(respond)
 
     def test_sync_is_sent_only_on_request(self):
+        """By default, a client sends no sync and may read stale data. After sync(), it reads the latest write."""
         self.client.put(self.path, "new")
         seen, has_quorum = [], threading.Event()
         has_quorum.set()
@@ -358,6 +383,9 @@ class Sync(Case):
         self.assertEqual(client.get(self.path).text, "new")
 
     def test_required_sync_precedes_the_first_read(self):
+        """With HOLT_SYNC=required, reads and watches fail with Unavailable until a sync succeeds. Later reads need no
+        quorum.
+        """
         self.client.put(self.path, "new")
         seen, has_quorum = [], threading.Event()
         with mock.patch.dict(os.environ, HOLT_SYNC="required"):
@@ -370,13 +398,14 @@ class Sync(Case):
         has_quorum.clear()
         self.assertEqual(client.get(self.path).text, "new")
 
-    def test_misspelled_requirement_is_rejected(self):
+    def test_misspelled_value_of_holt_sync_is_rejected(self):
         with mock.patch.dict(os.environ, HOLT_SYNC="require"):
             self.assertRaisesRegex(ValueError, "HOLT_SYNC", holt.Client)
 
 
 class Resolver(Case):
     def test_resolver_of_eventlet_is_supported(self):
+        """A read succeeds if getaddrinfo names its fourth parameter socktype, as eventlet's replacement does."""
         resolve = socket.getaddrinfo
 
         def getaddrinfo(host, port, family=0, socktype=0):
@@ -400,10 +429,10 @@ class Resolver(Case):
         self.addCleanup(patch.stop)
         return self.connect(self.relay(forward).replace("127.0.0.1", "holt.test"))
 
-    def test_slow_lookup_outlasts_an_attempt(self):
+    def test_write_succeeds_although_each_dns_lookup_is_slow(self):
         self.assertEqual(self.connect_by_name(lambda: time.sleep(2.5)).create(self.path), self.path)
 
-    def test_hanging_name_leaves_time_for_the_next_endpoint(self):
+    def test_write_uses_the_next_endpoint_if_a_dns_lookup_hangs(self):
         answered = threading.Event()
         self.addCleanup(answered.set)
         self.connect_by_name(answered.wait)
@@ -411,6 +440,9 @@ class Resolver(Case):
         self.assertEqual(client.create(self.path), self.path)
 
     def test_known_address_outlasts_the_name_server_but_not_the_name(self):
+        """A client keeps using a resolved address while DNS lookups fail temporarily or hang, but not after a lookup
+        reports that the name does not exist.
+        """
         lookup = mock.Mock()
         client = self.connect_by_name(lookup)
         client.create(self.path)
@@ -435,6 +467,7 @@ class Resolver(Case):
 
 class Closing(Case):
     def test_close_is_repeated_after_an_outage(self):
+        """A lock and a registration that are released during an outage are removed once it ends."""
         client, down = self.connect_with_outage()
         lock = client.lock(self.path)
         registration = client.register(self.path + "/instance")
@@ -446,6 +479,9 @@ class Closing(Case):
         self.await_entries(0)
 
     def test_lost_session_is_closed_only_on_request(self):
+        """When the client considers a session lost, the member keeps its lock. If the caller releases the lock during
+        an outage, the client closes the session once the outage ends.
+        """
         client, down = self.connect_with_outage()
         lock = client.lock(self.path)
         lose(lock)
@@ -457,6 +493,9 @@ class Closing(Case):
         self.await_entries(0)
 
     def test_closing_the_client_closes_lost_sessions_and_ends_the_retries(self):
+        """Closing the client closes a session that it considers lost. During an outage, the session stays open, but the
+        thread that retries the close still exits.
+        """
         for outage in (False, True):
             client, down = self.connect_with_outage()
             lose(client.lock(self.path))
@@ -473,6 +512,7 @@ class Closing(Case):
         subprocess.run([sys.executable, "-c", f"{start}path = {self.path!r}\n{source}"], check=True, timeout=120)
 
     def test_exit_removes_a_cancelled_waiter_but_not_a_holder(self):
+        """When a program exits, its cancelled lock request has left the queue, but the lock that it holds stays."""
         self.run_program("""
 holt._lifetime.EXIT_WAIT = 60  # The machine may be busy.
 client.lock(path, "holder")
@@ -487,12 +527,13 @@ asyncio.run(main())
         self.assertEqual(entries, ["holder"])
 
     def test_pending_close_does_not_prevent_an_exit(self):
+        """A program exits although its request to close a session keeps failing."""
         url = self.relay(lambda method, *rest: (404, {}, b"") if method == "DELETE" else forward(method, *rest))
         self.run_program("client.session().close()", url)
 
 
 class Sessions(Case):
-    def test_closing_the_client_ends_everything(self):
+    def test_closing_the_client_ends_its_sessions_locks_and_watches_and_rejects_later_calls(self):
         client = self.connect()
         session, lock, watch = client.session(), client.lock(self.path), client.watch("/nothing")
         session.create(self.path + "/mine", ephemeral=True)
@@ -504,6 +545,7 @@ class Sessions(Case):
         self.assertRaises(holt.Closed, client.get, self.path)
 
     def test_either_clock_ends_the_lease(self):
+        """A lock is lost when either the wall clock or the monotonic clock passes its session timeout."""
         for clock in ("time", "monotonic"):
             lock, real = self.client.lock(f"{self.path}/{clock}"), getattr(time, clock)
             with mock.patch(f"time.{clock}", lambda real=real: real() + 30):
@@ -512,6 +554,7 @@ class Sessions(Case):
             self.assertRaises(holt.LockLost, lock.release)
 
     def test_lease_counts_from_sending(self):
+        """A session's timeout starts when the client sends its request, and not when the response arrives."""
         real, skew = time.time, [0]
 
         def respond(method, target, *rest):
@@ -527,6 +570,7 @@ class Sessions(Case):
             self.assertFalse(session.alive)
 
     def test_renewal_outlasts_a_balancer_that_keeps_choosing_a_frozen_member(self):
+        """A session survives although its first three keepalive requests to its only endpoint hang."""
         renewals, thawed = [], threading.Event()
 
         def respond(*request):
@@ -553,7 +597,7 @@ class Forks(Case):
                 os._exit(1)
         self.assertEqual(os.waitpid(child, 0)[1], 0)
 
-    def test_values_and_watches_continue_in_both_processes(self):
+    def test_live_values_and_watches_continue_in_both_processes_after_a_fork(self):
         self.client.put(self.path, "1")
         live, watch = self.client.live(self.path, int), self.client.watch(self.path)
 
@@ -571,6 +615,9 @@ class Forks(Case):
         verify()
 
     def test_child_neither_holds_nor_releases_what_its_parent_has(self):
+        """A forked child sees its parent's lock as lost and can take locks of its own. Releasing the inherited lock and
+        registration, and closing the client, leave both in place for the parent.
+        """
         def work():
             self.assertEqual((lock.lost.is_set(), lock.held), (True, False))
             self.client.lock(self.path + "-child").release()
@@ -587,6 +634,9 @@ class Forks(Case):
 
 class Locks(Case):
     def test_entering_holds_the_lock_or_raises(self):
+        """Entering a lock that is already entered raises BadArguments in another thread, and the lock stays held.
+        Entering a released lock raises LockLost.
+        """
         with self.client.lock(self.path) as lock, ThreadPoolExecutor() as pool:
             self.assertRaises(holt.BadArguments, pool.submit(lock.__enter__).result)
             self.assertTrue(lock.held)
@@ -596,6 +646,9 @@ class Locks(Case):
         self.assertRaises(holt.LockLost, unentered.__enter__)
 
     def test_interrupt_does_not_wait_for_an_outage_to_end(self):
+        """KeyboardInterrupt leaves the with blocks of a lock and its client during an outage. The lock is released once
+        the outage ends.
+        """
         down = False
         url = self.relay(lambda *request: None if down else forward(*request))
         # The suite's time limit ends long before these timeouts do.
@@ -606,7 +659,7 @@ class Locks(Case):
         down = False
         self.await_entries(0)
 
-    def test_unreadable_leader_is_an_error(self):
+    def test_leader_raises_no_auth_if_the_znode_of_the_leader_is_unreadable(self):
         self.client.create(self.path)
         with self.client.elect(self.path, "secret", acl="world:anyone:a"):
             self.assertRaises(holt.NoAuth, self.client.leader, self.path)
@@ -641,6 +694,7 @@ class Locks(Case):
         asyncio.run(main())
 
     def test_grant_does_not_extend_the_lease(self):
+        """Acquiring a lock does not restart the session's timeout on the client."""
         real = time.time
         skew = 0
         with mock.patch("time.time", lambda: real() + skew):
@@ -650,7 +704,10 @@ class Locks(Case):
             skew = LONG_SESSION
             self.assertFalse(lock.held)
 
-    def test_modes(self):
+    def test_exclusive_lock_admits_one_holder_and_a_semaphore_admits_up_to_its_limit(self):
+        """A holder can also commit a fenced write, a released lock raises LockLost, and a later holder gets a higher
+        fencing token.
+        """
         with self.client.lock(self.path) as first:
             self.assertRaises(holt.LockTimeout, self.client.lock, self.path, timeout=0)
             self.assertRaises(holt.LockTimeout, self.client.lock, self.path, timeout=0.1, shared=True)
@@ -661,13 +718,16 @@ class Locks(Case):
             self.assertRaises(holt.LockTimeout, self.client.lock, self.path, limit=2, timeout=0)
         self.assertEqual(self.client.children(self.path), [])
 
-    def test_deleted_entry_is_a_loss_and_fences_writes(self):
+    def test_deleting_the_znode_of_a_lock_causes_lock_lost_and_makes_its_fenced_writes_fail(self):
         with self.assertRaises(holt.LockLost), self.client.session().lock(self.path) as lock:
             self.client.delete(lock.path)
             self.assertRaises(holt.NoNode, lock.transaction().create(self.path + "-fenced").commit)
             self.assertTrue(lock.lost.wait(60))
 
     def test_delayed_request_cannot_take_an_abandoned_lock(self):
+        """A lock request is delayed until the client has given up and withdrawn it. When it finally arrives, it gets
+        404, and the lock stays free.
+        """
         delayed, released, deliver = [], threading.Event(), threading.Event()
 
         def respond(*request):
@@ -685,7 +745,7 @@ class Locks(Case):
         self.assertEqual(forward(*delayed[0])[0], 404)
         self.client.lock(self.path, timeout=0).release()
 
-    def test_observer_follows_the_leader(self):
+    def test_leader_reports_each_winner_of_an_election(self):
         with self.client.leader(self.path) as leader:
             self.assertIsNone(leader.value)
             with self.client.elect(self.path, "a") as term:
@@ -696,6 +756,7 @@ class Locks(Case):
 
 class Watches(Case):
     def test_interrupted_watch_does_not_end_silently(self):
+        """After KeyboardInterrupt interrupts next(), another next() raises HoltError instead of StopIteration."""
         watch = self.client.watch(self.path)
         self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, signal.default_int_handler))
         with self.assertRaises(KeyboardInterrupt):
@@ -703,7 +764,10 @@ class Watches(Case):
             next(watch)
         self.assertRaises(holt.HoltError, next, watch)
 
-    def test_events_and_close_from_another_thread(self):
+    def test_watch_reports_events_until_another_thread_closes_it(self):
+        """A watch can begin with the initial state or replay events from a past zxid. A watch from a future zxid raises
+        Unavailable.
+        """
         created = self.client.put(self.path, "a").czxid
         watch = self.client.watch(self.path, initial=True)
         self.client.put(self.path, b"\xff")
@@ -716,7 +780,7 @@ class Watches(Case):
         with self.assertRaises(holt.Unavailable):  # A position in the future does not lead to a reset.
             self.connect(timeout=1).watch(self.path, since=1 << 40)
 
-    def test_interrupted_state_is_discarded(self):
+    def test_live_group_discards_an_initial_state_whose_stream_was_cut_off(self):
         stat = json.dumps(vars(self.client.put(self.path, "")))
         state = 'event: state\ndata: {"path":"/g/%s","data":"","encoding":"utf8","stat":%s}\n\n'
         streams = [state % ("old", stat) + 'event: open\ndata: {"zxid":1}\n']
@@ -740,6 +804,7 @@ class Watches(Case):
         return self.connect(self.relay(respond))
 
     def test_interrupted_reset_is_reported_only_with_its_state(self):
+        """If a stream breaks between a reset and the znodes that follow it, the watch reports no empty state."""
         state = message("state", path="/g", data="", encoding="utf8", stat=vars(self.client.put(self.path, "")))
         opened = message("open", zxid=1, leader="a")
         reset = message("reset", zxid=1)
@@ -760,6 +825,9 @@ class Watches(Case):
         return self.connect_to_streams(state + opened, burst)
 
     def test_burst_is_published_in_few_whole_snapshots(self):
+        """For 1,000 transactions that arrive at once, members() publishes fewer than 100 values, and none that it
+        yields has only part of a transaction.
+        """
         group = self.connect_to_burst([f"/g/b{i}", f"/g/a{i}"] for i in range(1000)).members("/g")
         snapshots = []
         for value in group:
@@ -770,7 +838,7 @@ class Watches(Case):
         for value, size in snapshots:
             self.assertEqual(list(value), sorted(f"{kind}{i}" for kind in "ab" for i in range(size // 2)))
 
-    def test_reset_replaces_a_group(self):
+    def test_stream_reset_replaces_the_member_list_of_a_group(self):
         stat = vars(self.client.exists("/"))
 
         def state(zxid, *names):
@@ -781,7 +849,7 @@ class Watches(Case):
         group = self.connect_to_streams(state(1, "b", "c"), state(2, "c", "c/below", "d", "a") + change).members("/g")
         eventually(lambda: list(group.value) == ["a", "c"])
 
-    def test_burst_costs_an_observer_few_reads(self):
+    def test_leader_sends_fewer_than_100_reads_for_a_burst_of_1000_transactions(self):
         leader = self.connect_to_burst([f"/g/{i}"] for i in range(1000)).leader("/g")
         eventually(lambda: leader.error)  # The stream has ended.
         self.assertIn(self.leader_reads, range(2, 100))
@@ -792,6 +860,9 @@ class Watches(Case):
         eventually(lambda: parsed == list(range(1, 101)))
 
     def test_live_value_keeps_the_last_good_state(self):
+        """A live value keeps its last good value and reports an error while its znode is unparsable or deleted, and
+        recovers with the next valid data. live() fails for a missing znode, and closing the value ends its iterator.
+        """
         self.assertRaises(holt.NoNode, self.client.live, self.path, json.loads)
         self.client.put(self.path, "1")
         with self.client.live(self.path, json.loads) as live:
@@ -806,7 +877,7 @@ class Watches(Case):
             self.assertEqual((next(values), live.error), (2, None))
         self.assertEqual(list(values), [])
 
-    def test_values_advance_while_others_are_added(self):
+    def test_live_values_keep_updating_in_order_while_more_are_added(self):
         self.client.put(self.path, "0")
         histories = []
 
@@ -820,7 +891,7 @@ class Watches(Case):
         eventually(lambda: all(history[-1] == len(histories) for history in histories))
         self.assertEqual(histories, [sorted(set(history)) for history in histories])
 
-    def test_shared_streams_keep_values_apart(self):
+    def test_live_groups_that_share_a_stream_each_receive_only_their_own_members(self):
         paths = [self.path, self.path + "/a", self.path + "/ab", self.path + "/a"]
         outer, first, second, twin = (self.client.members(path) for path in paths)
         twin.close()
@@ -832,7 +903,7 @@ class Watches(Case):
 
 
 class Registrations(Case):
-    def test_returns_after_its_session_has_ended(self):
+    def test_registration_is_recreated_after_its_session_is_killed_and_removed_when_closed(self):
         path = self.path + "/a"
         with self.client.members(self.path) as members, self.client.register(path, "here"):
             eventually(lambda: members.value == {"a": b"here"})
@@ -841,7 +912,10 @@ class Registrations(Case):
             eventually(lambda: (stat := self.client.exists(path)) and stat.czxid != first.czxid)
         self.assertIsNone(self.client.exists(path))
 
-    def test_newer_process_takes_over_until_it_leaves(self):
+    def test_newer_registration_takes_over_until_it_is_closed(self):
+        """A second registration of a path replaces the first in one transaction, and the first is recreated once the
+        second is closed. A persistent znode is not replaced: register() fails with NodeExists.
+        """
         with self.client.register(self.path, "old"), self.client.watch(self.path) as watch:
             with self.client.register(self.path, "new"):
                 time.sleep(0.5)
@@ -854,7 +928,10 @@ class Registrations(Case):
 
 
 class Security(Case):
-    def test_password_and_certificate(self):
+    def test_client_logs_in_with_a_password_or_a_certificate(self):
+        """A client logs in over TLS with a password or a client certificate, and gets the permissions of that identity.
+        A client that does not trust the CA fails with Unavailable, and one without credentials with AuthFailed.
+        """
         self.assertRaises(holt.Unavailable, self.connect(SECURE_ENDPOINT, timeout=3600).put, self.path, "x")
         self.assertRaises(holt.AuthFailed, self.connect(SECURE_ENDPOINT, tls=trusting()).get, "/")
         root = self.connect(SECURE_ENDPOINT, tls=trusting(), user="root", password="pässword")
@@ -865,7 +942,7 @@ class Security(Case):
         self.assertEqual(ann.get(self.path).data, b"")
         self.assertRaises(holt.NoAuth, ann.put, self.path, "x")
 
-    def test_close_outlasts_the_rotation_of_a_token(self):
+    def test_closing_a_session_with_a_revoked_token_is_retried_with_the_new_token(self):
         run_holt("user", "add", "shipping", "--no-password", *AS_ROOT)
         with tempfile.TemporaryDirectory() as directory:
             file = pathlib.Path(directory, "token")

@@ -15,7 +15,10 @@ class Queues(Case):
     def status(self):
         return json.loads(forward("GET", f"/v1/queues{self.path}", {}, b"")[2])
 
-    def test_an_item_costs_three_requests_and_polls_write_nothing(self):
+    def test_an_item_costs_three_requests_and_repeated_polls_of_an_empty_queue_only_read(self):
+        """Enqueuing, claiming and finishing an item take one request each, after one request to open the session. Of
+        three takes from the empty queue, only the first sends a POST.
+        """
         methods = []
 
         def count(method, target, *rest):
@@ -34,10 +37,14 @@ class Queues(Case):
         self.assertEqual(methods, ["POST"] * (1 + 5 * 3 + 1) + ["GET"] * 2)
 
     def test_uids_match_the_shared_vectors(self):
+        """Enqueued derives the item UIDs that item_uids.json lists."""
         for vector in json.loads(pathlib.Path(__file__).with_name("item_uids.json").read_bytes()):
             self.assertEqual(holt.Enqueued(vector["path"], vector["id"]).uid, vector["uid"])
 
     def test_a_refused_return_is_repeated(self):
+        """If a proxy refuses finish(), fail() or release(), the client keeps trying in the background to return the
+        item, which becomes ready again once the refusals stop.
+        """
         refusing = threading.Event()
         refused = []
 
@@ -57,11 +64,14 @@ class Queues(Case):
             refusing.set()
             settle(job)
             refused.clear()
-            eventually(lambda: len(refused) >= 2)  # The background has been refused too.
+            eventually(lambda: len(refused) >= 2)  # The retries in the background have been refused too.
             refusing.clear()
         eventually(lambda: self.status()["ready"] == 1)
 
     def test_lost_session_is_closed_after_its_last_job(self):
+        """A worker's session is lost while it has two jobs. The client closes the session, which returns both items to
+        the queue, only after the second job has ended.
+        """
         client, _ = self.connect_with_outage()
         for data in "ab":
             self.client.enqueue(self.path, data)
@@ -74,6 +84,9 @@ class Queues(Case):
         eventually(lambda: self.status()["ready"] == 2)
 
     def test_session_that_is_lost_after_its_last_job_is_closed(self):
+        """A worker releases its job during an outage, and its session is then lost. The client closes that session once
+        the outage ends, so the item becomes ready again.
+        """
         client, down = self.connect_with_outage()
         self.client.enqueue(self.path, "sweep")
         job = client.take(self.path)
@@ -83,13 +96,14 @@ class Queues(Case):
         down.clear()
         eventually(lambda: self.status()["ready"] == 1)
 
-    def test_a_rejected_result_delays_the_item(self):
+    def test_an_item_whose_on_finish_transaction_fails_stays_queued_with_the_reason(self):
         self.client.enqueue(self.path, "sweep")
         with self.assertRaises(holt.NoNode), self.client.take(self.path, backoff=300) as job:
             job.on_finish.create("/missing/result")
         self.assertIn("/missing", self.status()["items"][0]["reason"])
 
     def test_a_lost_claim_writes_no_result(self):
+        """A job whose claim was deleted and taken over raises ClaimLost and does not commit its on_finish ops."""
         self.client.enqueue(self.path, "sweep")
         with self.assertRaises(holt.ClaimLost), self.client.take(self.path) as job:
             job.on_finish.create(f"{self.path}/result")
@@ -100,6 +114,9 @@ class Queues(Case):
         self.assertEqual(self.client.children(self.path), [])
 
     def test_a_full_queue_drains_with_children_and_dead_letters(self):
+        """A queue at its hard quota can be emptied, even if its items have children or must move to the dead-letter
+        queue.
+        """
         queue, failed = f"{self.path}/jobs", f"{self.path}/failed"
         for data in ["bad", "abandoned", "good"]:
             self.client.create(self.client.enqueue(queue, data).path + "/progress")
@@ -118,6 +135,9 @@ class Queues(Case):
         self.assertEqual([run_holt("queue", "take", failed) for _ in range(2)], ["bad", "abandoned"])
 
     def test_an_abandoned_claim_is_returned(self):
+        """If take() fails after the member has applied its claim, the item becomes ready again, and the attempt is
+        counted.
+        """
         unknown = (504, {"Holt-Zxid": "0", "Retry-After": "3600"}, b'{"code":"outcome_unknown"}')
         refusals = [unknown, (403, {"Holt-Zxid": "0"}, b'{"code":"no_auth"}')]
 
@@ -131,7 +151,7 @@ class Queues(Case):
         eventually(lambda: self.status()["ready"] == 2)
         self.assertEqual([item["attempt"] for item in self.status()["items"]], [1, 0])
 
-    def test_waits_end(self):
+    def test_wait_for_and_take_end_at_their_timeout_or_cancellation_and_take_rejects_invalid_options(self):
         self.assertRaises(holt.WaitTimeout, self.client.wait_for, self.path, timeout=0.05)
         self.client.create(self.path)
         self.assertRaises(holt.WaitTimeout, self.client.wait_for, self.path, absent=True, timeout=0.05)
@@ -144,6 +164,9 @@ class Queues(Case):
             self.assertRaises(holt.BadArguments, self.client.take, self.path, **rules)
 
     def test_tasks_wait_outside_the_default_pool_and_can_be_cancelled(self):
+        """Waiting take_async() and wait_for_async() calls do not occupy the only thread of asyncio's default executor.
+        Cancelling a task during its job returns the item to the queue.
+        """
         async def work():
             async with self.client.take_async(self.path) as job:
                 job.on_finish.create(f"{self.path}/{job.text}")
