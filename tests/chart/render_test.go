@@ -249,15 +249,22 @@ func TestSelectorsMatchOnlyTheirOwnPods(t *testing.T) {
 	}
 }
 
-// If networkPolicy.clients and networkPolicy.scrapers are empty, each ingress rule has exactly one source, and none opens
-// the ZooKeeper port. A rule without a source would admit everyone.
+// If networkPolicy.clients and networkPolicy.scrapers are empty, the NetworkPolicy admits only the members to the Raft port,
+// and only the release's own pods to the HTTP port. No rule opens the ZooKeeper port. The test compares whole rules, because
+// a rule without a source or with an empty selector would admit other pods, and one without ports would open all ports.
 func TestAnEmptyListOfClientsAdmitsNoClient(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt", productionValues, "--set-json=networkPolicy.clients=[]", "--set-json=networkPolicy.scrapers=[]")
-	for _, rule := range all.get(t, "NetworkPolicy/holt").at("spec ingress").items() {
-		if len(rule.at("from").items()) != 1 || strings.Contains(rule.text("ports"), "2181") {
-			t.Errorf("the rule %s admits more than the release's own pods", rule)
-		}
+	policy := all.get(t, "NetworkPolicy/holt").at("spec")
+	if types := policy.text("policyTypes"); !strings.Contains(types, `"Ingress"`) {
+		t.Errorf("policyTypes = %s, want a list that includes Ingress", types)
+	}
+	const release = "app.kubernetes.io/name: holt, app.kubernetes.io/instance: holt"
+	want := parse(t, `[
+  {ports: [{port: 7071}], from: [{podSelector: {matchLabels: {`+release+`, app.kubernetes.io/component: member}}}]},
+  {ports: [{port: 7070}], from: [{podSelector: {matchLabels: {`+release+`}}}]}]`).String()
+	if got := policy.text("ingress"); got != want {
+		t.Errorf("without clients and scrapers, the ingress rules are\n%s\nwant\n%s", got, want)
 	}
 }
 
