@@ -56,44 +56,71 @@ func TestAReadSeesEarlierWritesAndNoLaterOnes(t *testing.T) {
 	})
 }
 
-// The requests are a random mix of writes and reads with watches. Pipelining them must preserve the order of responses and
-// events, and take at most a tenth of the Raft proposals.
+// A client sends 3,000 random writes and reads with watches, once one at a time and once in pipelined bursts. Both runs
+// must receive the same responses and events in the same order, with the same bodies apart from the timestamps in
+// stats. The pipelined run must take at most a tenth of the Raft proposals.
 func TestPipelinedRequestsAreBatchedAndGetTheSameMessagesAsSerialOnes(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	var requests []encoded
-	for range 3000 {
+	for i := range 3000 {
 		path := []string{"/a", "/b", "/a/x", "/a/y", "/b/x"}[random.IntN(5)]
 		choices := []encoded{
-			create(path, 0), set(path, ""), encode(opDelete, path, -1), create("bad", 0), encode(opSync, path),
+			create(path, 0), set(path, strconv.Itoa(i)), encode(opDelete, path, -1), create("bad", 0), encode(opSync, path),
 			watching(opExists, path), watching(opGetData, path), watching(opGetChildren, path), encode(opGetAllChildrenNumber, path),
 			encode(opSetACL, path, 1, 30+random.IntN(2), "world", "anyone", -1), // The lowest bit allows reading.
 		}
 		requests = append(requests, choices[random.IntN(len(choices))])
 	}
-	run := func(depth int) (messages []string, proposals int64) {
-		withCluster(t, setup{}, func(_ *testing.T, cluster *testCluster) {
+	requests = append(requests, encode(opSync, "/")) // Any remaining event precedes the response to this request.
+
+	// describe formats a response with its whole body, except for the timestamps, which depend on the speed of the run.
+	describe := func(request encoded, m *message) string {
+		op := opcodeOf(frame(0, request))
+		text := fmt.Sprintf("%v with xid %d, zxid %d and code %d", op, m.xid, m.zxid, m.code)
+		if m.code == codeOK && slices.Contains([]opcode{opSetData, opSetACL, opExists, opGetData}, op) {
+			if op == opGetData {
+				text += fmt.Sprintf(", data %q", m.Text())
+			}
+			s := m.stat()
+			s.Ctime, s.Mtime = 0, 0
+			text += fmt.Sprintf(", stat %+v", s)
+		}
+		return fmt.Sprintf("%s, then %q", text, m.Bytes(m.Left()))
+	}
+	run := func(depth int) (messages []string, events int, proposals int64) {
+		withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 			c := cluster.connect(0)
 			c.ok(opAddWatch, "/b", 0)
 			for burst := range slices.Chunk(requests, depth) {
 				c.send(burst...)
-				for left := len(burst); left > 0; {
-					if m := c.next(); m.xid == eventXid {
-						messages = append(messages, fmt.Sprint(m.zxid, " ", m.event()))
-					} else {
-						messages = append(messages, fmt.Sprint(m.zxid, m.xid, m.code, m.Left()))
-						left--
+				for len(burst) > 0 {
+					switch m := c.next(); {
+					case m == nil:
+						t.Fatalf("with bursts of %d requests, the connection was closed after %d messages", depth, len(messages))
+					case m.xid == eventXid:
+						messages = append(messages, fmt.Sprintf("%s with zxid %d", m.event(), m.zxid))
+						events++
+					default:
+						messages = append(messages, describe(burst[0], m))
+						burst = burst[1:]
 					}
 				}
 			}
 			proposals = cluster.members[0].proposals.Load()
 		})
-		return messages, proposals
+		return messages, events, proposals
 	}
-	serial, writes := run(1)
-	pipelined, proposals := run(200)
+	serial, events, writes := run(1)
+	pipelined, _, proposals := run(200)
+	if events < 100 {
+		t.Errorf("the serial run received %d events, want at least 100 for a meaningful comparison", events)
+	}
+	if len(pipelined) != len(serial) {
+		t.Errorf("the pipelined run received %d messages, want the %d of the serial run", len(pipelined), len(serial))
+	}
 	for i := range min(len(serial), len(pipelined)) {
 		if serial[i] != pipelined[i] {
-			t.Fatalf("message %d is %q, want %q", i, pipelined[i], serial[i])
+			t.Fatalf("message %d of the pipelined run is\n%s\nwant that of the serial run:\n%s", i, pipelined[i], serial[i])
 		}
 	}
 	if proposals > writes/10 {
