@@ -30,7 +30,7 @@ func TestTheTourOfTheReadme(t *testing.T) {
 	}
 	steps := tour.Steps(readme)
 	if len(steps) < 4 {
-		t.Fatalf("the README has only %d commands", len(steps))
+		t.Fatalf("the README has %d commands, want at least 4", len(steps))
 	}
 	runExamples(t, "README.md", checkout, start[1]+" || exit\n"+startMember(t, start[2]), steps, tourTime)
 }

@@ -261,8 +261,8 @@ func TestAClusterGoesBackToVersion13(t *testing.T) {
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 12, downgraded and upgraded
-// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
-// start.
+// again, without losing a write, a lock or an event. The cluster version cannot be raised while a member runs the older
+// release. Once it is raised, that release refuses to start.
 func TestAClusterGoesBackToVersion12(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -272,8 +272,8 @@ func TestAClusterGoesBackToVersion12(t *testing.T) {
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 11, downgraded and upgraded
-// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
-// start.
+// again, without losing a write, a lock or an event. The cluster version cannot be raised while a member runs the older
+// release. Once it is raised, that release refuses to start.
 func TestAClusterGoesBackToVersion11(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -283,8 +283,8 @@ func TestAClusterGoesBackToVersion11(t *testing.T) {
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 10, downgraded and upgraded
-// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
-// start.
+// again, without losing a write, a lock or an event. The cluster version cannot be raised while a member runs the older
+// release. Once it is raised, that release refuses to start.
 func TestAClusterGoesBackToVersion10(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -294,8 +294,8 @@ func TestAClusterGoesBackToVersion10(t *testing.T) {
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 9, downgraded and upgraded
-// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
-// start.
+// again, without losing a write, a lock or an event. The cluster version cannot be raised while a member runs the older
+// release. Once it is raised, that release refuses to start.
 func TestAClusterGoesBackToVersion9(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -342,7 +342,7 @@ func (c *mixedCluster) keepLockAndStream() (verify func()) {
 			return err == nil && z.Stat.Version+1 == changes.Load()
 		})
 		if entries := c.mustSend(c.Leader(), "GET", "/v1/children/upgrade-lock", ""); !strings.Contains(entries, "-lock-") {
-			t.Errorf("the lock was lost: %s", entries)
+			t.Errorf("after the upgrade, the children of /upgrade-lock are %s, want the holder's lock entry", entries)
 		}
 		if err := lock.Unlock(t.Context()); err != nil {
 			t.Errorf("Unlock() = %v, want nil", err)
@@ -351,8 +351,8 @@ func (c *mixedCluster) keepLockAndStream() (verify func()) {
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from the release with cluster version 8, downgraded and upgraded
-// again, without losing a write, a lock or an event. Once the cluster version is raised, the older release refuses to
-// start.
+// again, without losing a write, a lock or an event. The cluster version cannot be raised while a member runs the older
+// release. Once it is raised, that release refuses to start.
 func TestAClusterGoesBackToVersion8(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -523,7 +523,7 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	}
 	c.awaitComparison(c.Members...)
 	if hasSecret(last) {
-		t.Error("the erased value is still in the history")
+		t.Error("after the upgrade, the erased value is still in the last member's history, want it removed")
 	}
 }
 

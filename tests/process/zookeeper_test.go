@@ -80,7 +80,8 @@ func znodeOf(t *testing.T, c *client.Client, path string) *wire.Znode {
 }
 
 // An import from ZooKeeper's data directory, a snapshot or a live server keeps data and sequence counters, and skips
-// ephemeral znodes. Container and TTL modes are kept too, except from a live server.
+// ephemeral znodes. Container and TTL modes are kept too, except from a live server. Repeating an import changes
+// nothing.
 func TestImportFromZooKeeperKeepsDataModesAndCounters(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

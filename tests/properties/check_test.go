@@ -89,6 +89,8 @@ func TestCorrectRecordingsPassAllChecks(t *testing.T) {
 	}
 }
 
+// Filter.Of returns the events of a transaction that a stream should receive, for a subtree, exact paths, lists of
+// children and a session's watches. A session's one-shot watch fires only once.
 func TestAFilterSelectsTheMatchingEventsOfATransaction(t *testing.T) {
 	truth := sampleTruth(t)
 	tests := []struct {

@@ -198,8 +198,9 @@ func sessionFaults() []fault {
 	}
 }
 
-// Each fault is injected into a correct recording, and at least the named checks must detect it. Every check must detect
-// some fault.
+// A fault, such as a dropped, repeated or reordered message, is injected into the recording of a correct event stream.
+// The checks of the stream guarantees that are listed with the fault must detect it, with an error that names the
+// check, the recording and the step. Every check must detect some fault.
 func TestEveryCheckDetectsItsFaults(t *testing.T) {
 	truth := sampleTruth(t)
 	faults := slices.Concat(deliveryFaults(), contentFaults(), eventTypeFaults(), positionFaults(), resetFaults(), sessionFaults())

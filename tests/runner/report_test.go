@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 )
 
+// report summarizes the output of go test -json, and counts a run with a failed test as failed. It prints build errors,
+// notes about omitted tests and the logs of failed or unfinished tests, but not the log of a test that passed.
 func TestReportShowsEveryFailureAndHidesOtherLogs(t *testing.T) {
 	const events = `{"Action":"build-output","Output":"syntax error\n"}
 not JSON
@@ -32,7 +34,7 @@ FAIL	b
 	synctest.Test(t, func(t *testing.T) {
 		var got strings.Builder
 		if _, passed := report(&got, strings.NewReader(events)); passed {
-			t.Error("a run with a failed test counts as passed")
+			t.Error("report() counted a run with a failed test as passed, want failed")
 		}
 		if got.String() != want {
 			t.Errorf("the report is:\n%s\nwant:\n%s", &got, want)
@@ -40,6 +42,8 @@ FAIL	b
 	})
 }
 
+// checkRan returns an error that names each selected test that -short skipped or that is missing from the output of go
+// test. It returns nil if all selected tests ran.
 func TestASelectedTestThatDidNotRunIsAnError(t *testing.T) {
 	const events = `{"Action":"pass","Package":"holt/a","Test":"TestOne"}
 {"Action":"output","Package":"holt/a","Test":"TestSlow","Output":"    a_test.go:9: slow test: omit -short to run it\n"}

@@ -18,8 +18,8 @@ import (
 // sessionTimeout is long enough for a session to survive an election on a loaded machine.
 const sessionTimeout = time.Minute
 
-// Both clients start on the leader. After it is killed, their writes, the ZooKeeper session, its ephemeral znode and its
-// watch must have survived, and the restarted member must catch up.
+// An HTTP client and a ZooKeeper client start on the leader, which is then killed. Both can write again, and the
+// ZooKeeper session keeps its ephemeral znode and its watch. The restarted member catches up.
 func TestBothProtocolsSurviveTheLossOfTheLeader(t *testing.T) {
 	bin, err := harness.Build()
 	check(t, "building holt", err)

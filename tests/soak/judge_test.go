@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// fit finds the common slope of the stretches between restarts, despite their different baselines and random noise.
+// fit finds the common slope of a metric's samples in the periods between restarts, despite random noise and a
+// different baseline in each period. Without samples, it returns no slope.
 func TestFit(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	tests := []struct {
@@ -45,8 +46,9 @@ func TestFit(t *testing.T) {
 	}
 }
 
-// stretches omits the samples of the warm-up. For a process metric, but not for a disk metric, it also omits those during
-// and shortly after a fault.
+// stretches selects the samples from which a soak test computes a metric's trend, and omits those of the warm-up. For a
+// process metric, but not for a disk metric, it also omits the samples during and shortly after a fault, and splits the
+// series there.
 func TestStretches(t *testing.T) {
 	const length = 150 * time.Second
 	disruptions := []disruption{{from: 10 * time.Second, to: 25 * time.Second}, {from: 80 * time.Second, to: 90 * time.Second}}

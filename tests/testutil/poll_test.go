@@ -14,6 +14,8 @@ type fatalRecorder struct {
 
 func (r *fatalRecorder) Fatalf(string, ...any) { r.failed = true }
 
+// Poller.Require returns as soon as a poll finds its condition true, even exactly at the timeout. Otherwise it fails
+// the test at the timeout.
 func TestPollerFailsOnlyAfterItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		poller := Poller{Timeout: time.Minute, Interval: time.Second}

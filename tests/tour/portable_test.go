@@ -12,8 +12,9 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// A static check of the commands in the documentation finds no syntax that an interactive zsh would misread, and no curl
-// feature newer than 7.61 unless the section names the required version.
+// A static check of the commands in the documentation finds no syntax that an interactive zsh would misread, and no
+// curl feature newer than 7.61 unless the section names the required version. It also finds no curl command that
+// combines --fail with --retry.
 func TestPrintedCommandsArePortable(t *testing.T) {
 	for _, pattern := range []string{
 		"*.md", "*/*.md", "docs/*/*.md", "openapi.yaml", "httpapi/clients/*/README.md",
@@ -31,6 +32,9 @@ func TestPrintedCommandsArePortable(t *testing.T) {
 	}
 }
 
+// portabilityFaults reports Markdown commands that do not parse, that an interactive zsh would misread, or that use
+// new, unknown or unreliable curl options. It accepts properly quoted commands, and a new option whose curl version the
+// section names.
 func TestPortabilityFaultsFindsUnportableShellCommands(t *testing.T) {
 	for page, want := range map[string]string{
 		"```sh\n$ curl -sI $H | grep ^ETag\n```":          "pattern",

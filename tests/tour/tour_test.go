@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// Step.Matches requires a command's whole output to match the documented output. An ellipsis matches any text within
+// one line, or any number of lines if it is on a line of its own.
 func TestAStepMatchesOnlyItsWholeOutput(t *testing.T) {
 	for _, c := range []struct {
 		says, prints string
@@ -36,6 +38,8 @@ func TestAStepMatchesOnlyItsWholeOutput(t *testing.T) {
 const document = "Text\n\n```sh\n$ one\n1\n$ two\n```\n\n    $ none\n\n```json\n$ none\n```\n\n```sh\n$ three\n3\n…\n```\n" +
 	"```sh\nno prompt\n$ none\n<!-- test: none -->\n```\n"
 
+// Steps extracts the commands and their expected output from the sh blocks that begin with a prompt, and ignores other
+// blocks. Compare reports a fault for each step whose actual output differs, and one if the script exited early.
 func TestStepsAreExtractedFromADocumentAndComparedWithOutput(t *testing.T) {
 	steps := Steps(document)
 	want := []Step{{4, "one", []string{"1"}}, {6, "two", nil}, {16, "three", []string{"3", "…"}}}
@@ -79,6 +83,8 @@ func TestALoopContinuesUpToItsUnindentedEnd(t *testing.T) {
 	}
 }
 
+// In a shell example, a trailing backslash continues a command on the next line. At the end of an output line, it is
+// ordinary text.
 func TestABackslashContinuesOnlyACommand(t *testing.T) {
 	steps := Steps("```sh\n$ echo \\\n  a \\\n  b\noutput \\\n$ next\n```\n")
 	if len(steps) != 2 || steps[0].Command != "echo \\\n  a \\\n  b" || !slices.Equal(steps[0].Output, []string{`output \`}) {

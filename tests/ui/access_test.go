@@ -74,7 +74,8 @@ func signInAs(p *Page, user string) {
 	p.See("Signed in as " + user)
 }
 
-// A superuser creates a user, a token and a policy, and removes them again.
+// In the Access view, a superuser creates a user, a policy and a token, changes the user's groups, and removes all
+// three. The policy, the token and the groups take effect on API reads, and the token is shown only once.
 func TestManageUsersTokensAndPolicies(t *testing.T) {
 	t.Parallel()
 	m := serveWithAccounts(t, nil)
@@ -132,7 +133,7 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	p.Click("button", "Tokens of ann")
 	d.Find("button", "Revoke deploy")
 	if Eval[bool](p, `[...document.querySelectorAll("input")].some((e) => e.value === `+quote(token)+`) || document.body.textContent.includes(`+quote(token)+`)`) {
-		t.Error("the token is shown a second time")
+		t.Error("the reopened dialog shows the token again, want it shown only when it is created")
 	}
 	p.Answer(true)
 	d.Click("button", "Revoke deploy")
@@ -242,7 +243,8 @@ func TestAccessSaysThatADefaultClusterNeedsASuperuser(t *testing.T) {
 	checkAppearance(p, "Access without a superuser")
 }
 
-// The view notices by itself that a policy has granted the admin permission, even if that policy is not listed.
+// The Access view offers "New policy" without a reload once the user is granted the admin permission. The grant comes
+// from the policy of an ancestor, which the view does not list.
 func TestAccessOffersANewPolicyOnceTheUserMaySetOne(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

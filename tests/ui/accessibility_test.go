@@ -7,7 +7,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A znode can be reached, edited and deleted without a mouse.
+// With only a keyboard, a user can reach and edit a znode, create and delete a child, open the context menu and the
+// search, and switch views. The focus is visible while Tab moves it.
 func TestTheUIWorksWithOnlyAKeyboard(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -137,7 +138,8 @@ func TestANarrowScreen(t *testing.T) {
 	p.Press("Escape")
 }
 
-// At 400 % zoom (WCAG 1.4.10), a window of 1280 px is 320 px wide.
+// The view of a znode does not scroll sideways in a window that is 320 px wide, which corresponds to 1280 px at 400 %
+// zoom (WCAG 1.4.10).
 func TestTheUIFitsAt400PercentZoom(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -164,7 +166,8 @@ func TestChangesAreAnnounced(t *testing.T) {
 	p.Until("the pause is spoken", spoken+`.includes("Paused")`)
 }
 
-// The user can turn on read-only mode, and the choice is remembered.
+// Turning on the Read-only option hides the Edit and "Create child" buttons, and the choice survives a reload. Turning
+// it off shows them again.
 func TestReadOnlyByChoice(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

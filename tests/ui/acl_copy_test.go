@@ -99,6 +99,8 @@ func deleteSubtree(p *Page, name string) {
 	p.Press("Enter")
 }
 
+// A protected znode still denies anonymous reads after it is duplicated, moved, or deleted and restored with Undo. If
+// its ACL changes while the move dialog is open, the move is rejected, and a second attempt keeps the new ACL.
 func TestMoveDuplicateAndUndoKeepACLs(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

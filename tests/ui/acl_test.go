@@ -14,7 +14,9 @@ import (
 	"holt/tests/tier"
 )
 
-// A user signs in, sees the readable znodes and the missing permissions, and edits an ACL.
+// A protected znode is unreadable until its user signs in, and a wrong password is rejected. The login survives a
+// reload, and applies to live updates and downloads. After the user grants everyone read access and signs out, the UI
+// shows the data and lists the missing permissions.
 func TestSignInAndEditACL(t *testing.T) {
 	t.Parallel()
 	root := sha256.Sum256([]byte("root:secret"))
@@ -60,7 +62,7 @@ func TestSignInAndEditACL(t *testing.T) {
 	p.See("new") // The stream uses ann's login too.
 	moreAction(p, "Download raw")
 	if got := string(p.Downloaded("vault")); got != "new" {
-		t.Errorf("downloaded %q, want %q", got, "new")
+		t.Errorf("the raw download contains %q, want %q", got, "new")
 	}
 
 	p.Click("tab", "ACL")

@@ -9,8 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The dialog validates the name, and creates persistent, sequential, TTL and ephemeral znodes. Leaving the page deletes
-// its ephemeral znode.
+// The create dialog rejects an empty, invalid or existing name, and creates persistent, sequential, TTL and ephemeral
+// znodes. Leaving the page deletes its ephemeral znode.
 func TestZnodesAreCreated(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -75,7 +75,8 @@ func TestZnodesAreCreated(t *testing.T) {
 	p.Gone("treeitem", "alive")
 }
 
-// The delete dialog counts and names the znodes, and the delete can be undone.
+// The delete dialog names the znode and counts its descendants, and deleting a subtree requires typing its name. The
+// delete of a single znode and of a subtree can both be undone.
 func TestZnodesAreDeleted(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -256,7 +257,8 @@ func TestAnExportIsImported(t *testing.T) {
 	d.See("Line 2: Not a JSON object with a path.")
 }
 
-// A read-only UI offers no action that writes.
+// With HOLT_UI_READ_ONLY, the UI has no controls to edit, create, import, delete, move or duplicate a znode, or to kill
+// a session. The shortcuts for creating and deleting open no dialog, and Export is still offered.
 func TestReadOnly(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

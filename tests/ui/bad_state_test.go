@@ -63,7 +63,8 @@ func TestAPendingNavigationIsKept(t *testing.T) {
 	p.Until("the URL is that of the cluster", `location.hash == "#/cluster"`)
 }
 
-// The UI starts with any values in the browser's storage.
+// With malformed or hostile values for its settings in localStorage, the UI still shows a znode and opens the search,
+// and runs no injected script.
 func TestTheUIStartsWithInvalidStoredSettings(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

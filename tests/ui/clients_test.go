@@ -13,7 +13,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// An operator sees the size of the state and the quotas, finds the client that leaks sessions, and ends them.
+// The Stat tab shows the quota that covers a znode. The Cluster view shows the size of the state, all quotas and the
+// number of sessions per client address. Ending a client's sessions by name leaves its other session alive.
 func TestClientsAndQuotas(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_QUOTA_BYTES": "67108864"})

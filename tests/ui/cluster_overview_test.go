@@ -24,7 +24,8 @@ func awaitSeverity(p *Page, severity string) {
 		(getComputedStyle(document.querySelector("header")).boxShadow === "none") === `+strconv.FormatBool(severity == "" || severity == "risk"))
 }
 
-// An engineer opens the overview of a cluster with a dead member, reads the findings, and removes the member.
+// With one of three members dead, the Cluster view warns that one more failure will lose quorum, and suggests repairs
+// with removal last. Removing the member requires typing its name, and the view then warns that two voters remain.
 func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -118,7 +119,7 @@ func TestAMemberThatComesBackIsNotRemoved(t *testing.T) {
 	d.Click("button", "Remove the member")
 	d.See("c responds again.", "nothing was removed")
 	if !c.Known("c").Voter {
-		t.Error("c is no longer a voter")
+		t.Error("c was removed although it responded again, want it to remain a voter")
 	}
 }
 

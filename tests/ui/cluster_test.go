@@ -8,7 +8,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The Cluster view shows the members, their load, the timeline, and the effect of failures.
+// The Cluster view shows the members, their load, the timeline and the limits. It warns when a follower is killed,
+// reports a critical state when the leader is killed too, and shows a leader again once the quorum is back.
 func TestTheClusterViewShowsMembersAndFailures(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -44,7 +45,8 @@ func TestTheClusterViewLinksToOtherMembers(t *testing.T) {
 	p.See("holt b", "is the leader in term")
 }
 
-// The UI shows the data even after a reload, and says "No leader" until the other members return.
+// When the two other members are killed, the UI still shows a znode's data, even after a reload. It says "No leader"
+// until they return.
 func TestTheUIStillReadsWithoutALeader(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -29,8 +29,8 @@ const crossOriginPage = `<!doctype html><title>t</title><iframe name="hole"></if
 	;(async () => { for (const [name, way] of Object.entries(ways)) out.append(name + ": " + await way() + "\n"); out.append("all tried") })()
 </script>`
 
-// Neither a page from another origin nor one that uses DNS rebinding can read or change anything, although the browser
-// can reach the server.
+// Neither a page from another origin nor one that uses DNS rebinding can read, change or create a znode with fetch or a
+// form, although the browser can reach the server.
 func TestOtherOriginsAreRejected(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

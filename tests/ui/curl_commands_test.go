@@ -118,7 +118,7 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	run := func(line, want string) {
 		t.Helper()
 		if status, body := shell(t, line); status != want {
-			t.Errorf("%s: %s %s, want %s", line, status, body, want)
+			t.Errorf("running %s returned %s %s, want status %s", line, status, body, want)
 		}
 		p.Press("Escape")
 	}

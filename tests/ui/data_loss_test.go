@@ -13,7 +13,8 @@ import (
 	"holt/tests/tier"
 )
 
-// An import does not replace data that changed after the preview.
+// An import is rejected if the data that it would replace changed after the preview. A second attempt, with the
+// refreshed preview, succeeds.
 func TestAnImportDoesNotReplaceALaterChange(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -36,7 +37,8 @@ func TestAnImportDoesNotReplaceALaterChange(t *testing.T) {
 	p.Within("dialog", "Imported").See("0 created, 1 changed")
 }
 
-// Closing a dialog with typed data asks for confirmation, however often Escape is pressed.
+// Escape asks for confirmation before it closes a dialog with typed data, however often it is pressed. A double Escape
+// in the save dialog closes that dialog, but does not discard the editor's text.
 func TestEscapeAsksBeforeDiscardingTypedData(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -70,7 +72,8 @@ func TestEscapeAsksBeforeDiscardingTypedData(t *testing.T) {
 	p.Value("Data of /app", "mine")
 }
 
-// Every way of leaving unsaved text asks for confirmation.
+// Leaving an editor with unsaved text by a tree row, a link, a shortcut, Back, the search, "Stop editing", Escape or a
+// reload asks once for confirmation. Cancelling keeps the text and the URL.
 func TestLeavingUnsavedTextAlwaysAsks(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -225,7 +228,7 @@ func TestAFileDroppedOutsideAnInputIsIgnored(t *testing.T) {
 		t.Error("a drop outside the input was not cancelled, so the browser would open the file")
 	}
 	if !dropped("dialog [type=file]") {
-		t.Error("a drop on the file input was cancelled")
+		t.Error("a drop on the file input was cancelled, want the input to receive the file")
 	}
 }
 

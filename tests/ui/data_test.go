@@ -19,7 +19,8 @@ func put(t *testing.T, m *harness.Member, path, data string) {
 	}
 }
 
-// Each kind of data is detected and shown in its own viewer.
+// JSON, YAML, XML, text, binary, empty and gzip data are each detected and shown in a matching viewer. JSON can be
+// folded, or shown as hex or as stored, and the choice "As stored" survives a reload.
 func TestViewers(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -168,7 +169,8 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 	p.Until("Home has selected the first tab", `document.querySelector("[role=tab][aria-selected=true]").textContent == "Data"`)
 }
 
-// A znode that is deleted while it is shown keeps its last value and can be recreated.
+// If a znode is deleted while it is shown, the UI keeps showing its last value, and can recreate the znode with it. A
+// path that never existed is reported as missing.
 func TestAZnodeIsDeletedWhileItIsShown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

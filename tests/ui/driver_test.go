@@ -79,6 +79,8 @@ func TestFaultsOfAPageFailItsTest(t *testing.T) {
 	}
 }
 
+// A console error that was announced with Page.Expect and a dialog that was announced with Page.Answer do not fail the
+// test that opened the page. The dialog gets the given answer, and Page.Asked returns its message.
 func TestExpectedErrorsAndDialogsDoNotFailATest(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -10,7 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
-// Editing starts on request, and syntax errors and the diff are shown before saving.
+// The editor reports a JSON syntax error with its position, and the save dialog warns about it. After the text is
+// corrected, the dialog shows the diff, and saving stores the new data and closes the editor.
 func TestDataIsEdited(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -41,7 +42,8 @@ func TestDataIsEdited(t *testing.T) {
 	}
 }
 
-// Unsaved changes are not discarded without confirmation.
+// Selecting another znode while the editor has unsaved changes asks for confirmation. Cancelling keeps the text, and
+// confirming discards it without a write.
 func TestUnsavedChangesAreGuarded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -159,7 +161,8 @@ func TestDeletedWhileEdited(t *testing.T) {
 	}
 }
 
-// A znode is recreated with its TTL, and text typed during the request is kept.
+// A TTL znode that is deleted during editing is recreated with its TTL. Text that is typed while that request is in
+// flight stays in the editor as an unsaved change.
 func TestRecreatingKeepsTheTTLAndLaterTyping(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -189,7 +192,9 @@ func TestRecreatingKeepsTheTTLAndLaterTyping(t *testing.T) {
 	p.Within("dialog", "Save changes?").See("Replaces version 0", "new", "newer")
 }
 
-// The editor preserves line endings, a byte order mark and invisible characters.
+// Saving from the editor preserves CR LF line endings, a missing final newline, a byte order mark and control
+// characters. Mixed line endings do not count as an edit, but an uploaded file that differs only in its line endings
+// does. An editor without changes follows other clients' writes.
 func TestTheEditorPreservesInvisibleCharacters(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

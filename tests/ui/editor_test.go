@@ -7,7 +7,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The code editor highlights, indents, marks errors, replaces and undoes, and fits any screen.
+// The code editor highlights JSON, indents, marks a syntax error, finds and replaces, undoes and redoes, and saves. It
+// fits windows from 320 px to desktop width, and Escape followed by Tab moves the focus out of it.
 func TestTheCodeEditor(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

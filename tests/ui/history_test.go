@@ -16,7 +16,8 @@ import (
 // also counts the recreated children.
 var unrestoredFields = regexp.MustCompile(`"stat":\{[^}]*\}|"created":\d+`)
 
-// A subtree is deleted by mistake. A colleague finds out who did it, and restores it with its ACLs in one step.
+// After one user deletes a subtree, the UI shows another user who deleted it. That user previews a restore in the
+// parent's History tab, and restores the subtree with its data and ACLs.
 func TestRestoreADeletedSubtree(t *testing.T) {
 	t.Parallel()
 	znodes, transactions := 50, "This is one atomic transaction."
@@ -135,6 +136,8 @@ func TestTheHistoryTabSaysThatTheHistoryIsOff(t *testing.T) {
 	chromium.Open(t, m.URL+"/ui/#/tree/db?tab=history", Options{}).See("No history is available.")
 }
 
+// "Return to this state" in the History tab reverts only the znode's own data by default. With "Include descendants",
+// it also recreates a deleted descendant and deletes a newer one.
 func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
@@ -163,7 +166,8 @@ func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
 	s.wantDocument("/app", `{".":"good","jobs":{"finished":1}}`)
 }
 
-// The list of ten large versions takes one small response. Only the two versions in the expanded diff are read in full.
+// The History tab lists ten large versions of a znode with one small response. It reads only the two versions of the
+// expanded diff in full.
 func TestTheHistoryReadsOnlyTheSizesOfLargeVersions(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -32,7 +32,8 @@ func TestTheFocusMovesWhenItsButtonDisappears(t *testing.T) {
 	p.Focused("button", "Edit as YAML")
 }
 
-// Going to a path and marking a row also work with the mouse.
+// With a mouse, a user can open a path that the search suggests, and mark and unmark a tree row from its menu. The
+// suggestions do not move the search field.
 func TestSearchingAndMarkingWorkWithAMouse(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -58,7 +59,7 @@ func TestSearchingAndMarkingWorkWithAMouse(t *testing.T) {
 	p.NotSee("1 marked")
 }
 
-// Toasts do not cover the curl commands.
+// On a desktop and on a phone, a toast stays within the window's width and above the footer with the curl commands.
 func TestToastsDoNotCoverTheFooter(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -90,7 +91,8 @@ func TestAnImportDefaultsToItsOriginalPath(t *testing.T) {
 	p.Within("dialog", "Import").Value("To", "/app/config")
 }
 
-// The status is conveyed by a shape and a word, not only by a colour.
+// The connection indicator has a different shape and text for Live, Paused and Offline, so that it does not rely on
+// colour.
 func TestEachStatusHasItsOwnShape(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -127,7 +129,7 @@ func TestTheStatusTextDoesNotMoveTheView(t *testing.T) {
 			p.Resize(size)
 			top := Eval[float64](p, `document.querySelector("main").getBoundingClientRect().top`)
 			if was, ok := tops[size]; ok && top != was {
-				t.Errorf("at a width of %d, the top of the view moved from %g to %g (status: %s)", size.Width, was, top, state)
+				t.Errorf("at a width of %d, the top of the view moved from %g to %g (status: %s), want no movement", size.Width, was, top, state)
 			}
 			tops[size] = top
 		}
@@ -145,7 +147,8 @@ func TestTheStatusTextDoesNotMoveTheView(t *testing.T) {
 	checkPosition("with one short word")
 }
 
-// A phone shows one pane. On an empty tree, that is the tour.
+// On a phone, which shows one pane at a time, an empty tree opens on the "First steps" tour. The znode that its first
+// step creates appears in the tree pane.
 func TestTheFirstStepsOnAPhone(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

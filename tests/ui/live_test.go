@@ -14,7 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// Changes by other clients appear immediately and are highlighted.
+// Another client's update, create and delete appear without a reload, and the tree labels the updated and created rows
+// as "changed" and "new".
 func TestChangesByOtherClientsAreShown(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -69,7 +70,8 @@ func TestTheLiveViewIsPaused(t *testing.T) {
 	awaitRowLabel(p, "/app/two ● new")
 }
 
-// All tabs of a browser share one stream, and closing one tab does not affect the others.
+// Seven tabs of a browser share one event stream. When the first tab leaves the UI, the stream still delivers changes,
+// and it ends when the last tab leaves.
 func TestTabsShareOneStream(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -166,7 +168,8 @@ func TestTheUIIsOfflineWhileItsMemberIsDown(t *testing.T) {
 	p.See("Live", "No sessions, as of")
 }
 
-// If the server's event buffer does not go back far enough, the UI reads everything again.
+// While the UI's member is down, more changes occur than the event buffer holds. When the member returns, the UI reads
+// its data again, and shows the update and the delete that it missed.
 func TestTheUIReloadsAfterMissingTooManyEvents(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -239,7 +242,8 @@ func TestManyChanges(t *testing.T) {
 	p.Find("treeitem", "busy 499 children")
 }
 
-// When a different cluster appears at the same address, the UI discards the old state.
+// When its member is wiped and restarted at the same address, the UI replaces the old tree with the new one and follows
+// the lower zxid. The open znode is shown as deleted, with its last known value.
 func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -310,6 +314,8 @@ func TestThePagesOwnSession(t *testing.T) {
 	p.Gone("treeitem", "me")
 }
 
+// When its member is wiped and restarted, and the open znode is created again, the UI shows the new value and is live
+// without a reload.
 func TestTheUIRecoversWhenTheClusterIsWiped(t *testing.T) {
 	tier.Long(t)
 	eachVariant(t, onPhone, func(t *testing.T, o Options) {

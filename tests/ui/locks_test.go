@@ -80,7 +80,8 @@ func TestLockHoldersAndTheirSessionsAreShown(t *testing.T) {
 	})
 }
 
-// The Locks view follows the holders of all locks, can be filtered, and links to their sessions and znodes.
+// The Locks view lists locks and elections with their holders and waiters, and updates when a holder leaves. It can be
+// filtered by path, keeps the filter after a reload, and links to the sessions and znodes.
 func TestTheLocksView(t *testing.T) {
 	tier.Long(t)
 	eachVariant(t, onPhone, func(t *testing.T, o Options) {
@@ -136,6 +137,8 @@ func TestOnlyALockHasTheLockTab(t *testing.T) {
 	p.See("no lock holders or waiters")
 }
 
+// The filter of the Sessions view and the URL of a session both accept a session ID in ZooKeeper's hexadecimal form.
+// Where the session's watches are unknown, the view says so instead of showing "0 watches".
 func TestASessionIsFoundByItsHexadecimalID(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -17,7 +17,7 @@ func forbidPrompts(t *testing.T, m *harness.Member) *proxy {
 	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		next.ServeHTTP(w, r)
 		if challenge := w.Header().Get("WWW-Authenticate"); strings.HasPrefix(challenge, "Basic") {
-			t.Errorf("%s %s got the challenge %s", r.Method, r.URL, challenge)
+			t.Errorf("%s %s got the challenge %s, want none that opens the browser's password prompt", r.Method, r.URL, challenge)
 		}
 		return true
 	})
@@ -69,7 +69,8 @@ func TestOnlyTheDialogAsksForARequiredLogin(t *testing.T) {
 	p.See("This cluster requires a login")
 }
 
-// The proxy asks the browser for a password and passes it on, as nginx does with auth_basic.
+// A proxy asks the browser for a password and passes it on, as nginx does with auth_basic. The UI reads data and gets
+// live updates as that user without its own sign-in, and says where the login comes from.
 func TestTheUIUsesALoginThatAProxyPassesOn(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
@@ -113,7 +114,9 @@ func TestAnEditSurvivesAFailoverWhenALoginIsRequired(t *testing.T) {
 	other.wantData("/app/mode?consistency=linearizable", "slow")
 }
 
-// After a change of the user, the page shows only the new user's bookmarks, undo copies and permitted actions.
+// After another user signs in on the same page, the first user's bookmark and undo are hidden, and the buttons for
+// writes that the new user may not perform remain only as menu items. The bookmark returns when the first user signs in
+// again.
 func TestThePageFollowsTheUser(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -170,6 +173,9 @@ func TestAMadeUpLoginIsShownAsUnverified(t *testing.T) {
 	p.Within("dialog", "You are signed in").See("User ad min:", "(unverified)", "curl -u 'ad min' ")
 }
 
+// When a proxy starts responding with a redirect or 401, the UI says that the login at the proxy has probably expired,
+// and that a save did not get through. Once the proxy forwards requests again, the UI is live and can save the typed
+// text.
 func TestTheUIReportsAnExpiredProxyLoginAndRecovers(t *testing.T) {
 	t.Parallel()
 	for _, status := range []int{http.StatusFound, http.StatusUnauthorized} {

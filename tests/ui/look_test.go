@@ -47,7 +47,8 @@ func TestAFailedRefreshIsReportedOnceAtTheTop(t *testing.T) {
 	p.NotSee("Not refreshed since")
 }
 
-// No view is cut off or scrolls sideways on a phone.
+// On a phone, the Sessions, Locks, Watches, Events, Cluster and Access views and a znode's Lock, ACL and Stat tabs are
+// neither cut off nor scroll sideways. The tree still shows the mode and number of a deeply nested lock entry.
 func TestEveryViewFitsAPhone(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -65,7 +66,7 @@ func TestEveryViewFitsAPhone(t *testing.T) {
 		p.Go(m.URL + "/ui/#/" + view.route)
 		p.See(view.text)
 		if cut := p.Overflowing(); cut != "" {
-			t.Errorf("%s is too wide: %s", view.route, cut)
+			t.Errorf("on a phone, the view %s overflows in %s, want it to fit", view.route, cut)
 		}
 	}
 	p.Go(m.URL + "/ui/#/tree?open=/teams&open=/teams/payments&open=/teams/payments/production&open=/teams/payments/production/locks&open=" + lock)

@@ -65,7 +65,7 @@ func TestPageMemoryStaysBounded(t *testing.T) {
 	})
 }
 
-// Scrolling through a large directory releases the rows that were passed.
+// After scrolling through a directory of 20,000 children, the page retains at most 5,000 DOM nodes and 50 MiB of heap.
 func TestScrollingUsesBoundedMemory(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -86,7 +86,8 @@ func TestScrollingUsesBoundedMemory(t *testing.T) {
 	}
 }
 
-// gzip data is edited decompressed and saved compressed, and a file can replace the data.
+// gzip data is edited decompressed and saved compressed. An uploaded file can replace a znode's data, or supply the
+// data of a new znode.
 func TestEditingGzipDataAndUploadingFiles(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -118,7 +119,7 @@ func TestEditingGzipDataAndUploadingFiles(t *testing.T) {
 	d.Click("button", "Save")
 	p.See("Binary, 400 bytes")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != data {
-		t.Errorf("the znode has %d bytes that differ from the uploaded file", len(body))
+		t.Errorf("after the upload, the znode has the data %q, want %q", body, data)
 	}
 	p.Click("button", "Create child")
 	p.Fill("Name", "logo")

@@ -32,7 +32,7 @@ func TestBackAndReloadTreatADialogAsEscapeDoes(t *testing.T) {
 	d := p.Within("dialog", "Create a znode")
 	d.See("Parent")
 	if Eval[bool](p, reloadAsks) {
-		t.Error("a reload asks about an empty dialog")
+		t.Error("a reload with an empty dialog asks for confirmation, want no question")
 	}
 	d.Fill("Data", "unsaved")
 	if !Eval[bool](p, reloadAsks) {
@@ -65,6 +65,8 @@ func TestShortcutsWorkAfterASearch(t *testing.T) {
 	p.Find("textbox", "Data of /app/mode")
 }
 
+// If the UI is opened at the size of a phone and the window is then enlarged, the tree pane has its default width, also
+// after a reload.
 func TestANarrowWindowDoesNotChangeTheWidthOfTheTree(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

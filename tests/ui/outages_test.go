@@ -225,7 +225,7 @@ func TestTheWorkerDies(t *testing.T) {
 	p.See("after", "Live")
 	for _, wanted := range []string{"Reconnecting", "No live updates"} { // These may have appeared only briefly.
 		if !Eval[bool](p, "said.includes("+quote(wanted)+")") {
-			t.Errorf("the page did not say %q", wanted)
+			t.Errorf("after its shared worker died, the page never said %q", wanted)
 		}
 	}
 }

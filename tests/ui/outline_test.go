@@ -71,6 +71,8 @@ func TestAValueIsEditedInTheOutline(t *testing.T) {
 	})
 }
 
+// An inline edit that looks like a typo, such as False for a boolean, invalid JSON or a number with a trailing space,
+// shows a warning and is not saved. A second Enter saves it as typed.
 func TestALikelyTypoIsSavedOnlyAfterASecondEnter(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -93,7 +95,8 @@ func TestALikelyTypoIsSavedOnlyAfterASecondEnter(t *testing.T) {
 	}
 }
 
-// A save after a conflict does not restore a removed final newline, and only the latest save of a value can be undone.
+// An inline edit that is saved over another client's change does not restore the final newline that this client
+// removed. Clearing the value can then be undone, and the earlier save no longer offers an undo.
 func TestRepeatedEditsOfOneValue(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -149,6 +152,8 @@ func TestTypingSurvivesChangesAndDeletion(t *testing.T) {
 	}
 }
 
+// With HOLT_UI_BANNER set, saving an inline edit opens a confirmation that shows the banner and the change. Escape
+// writes nothing, and confirming saves the value.
 func TestAClusterWithABannerAsksBeforeSavingAValue(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -198,7 +203,7 @@ func TestAReadOnlyOutlineHasNoControlsForChanges(t *testing.T) {
 		p.See(text)
 		for _, name := range []string{"Value of", "Edit", "Import", "Create a znode", "Undo"} {
 			if p.Has("button", name) {
-				t.Errorf("%s has the button %q", route, name)
+				t.Errorf("in read-only mode, %s has the button %q, want no button that writes", route, name)
 			}
 		}
 	}
@@ -249,6 +254,8 @@ func TestAGrowingOutlineStaysLive(t *testing.T) {
 	p.See("Showing the first 50 of 1,001 children")
 }
 
+// The table on the start page shows a subtree's values only after its row is expanded by a click or an arrow key. The
+// rows follow live changes, and stay expanded or collapsed across a tab switch.
 func TestTheStartPageShowsSubtreesCollapsedUntilTheyAreExpanded(t *testing.T) {
 	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)

@@ -16,6 +16,8 @@ func moreAction(p *Page, item string) {
 	p.Click("menuitem menuitemcheckbox", item)
 }
 
+// The view of a directory lists its descendants with their values, the size of a large value and the owner of an
+// ephemeral znode. The table follows updates and deletes, and links to each child.
 func TestADirectoryShowsItsChildren(t *testing.T) {
 	eachVariant(t, onDesktop, func(t *testing.T, o Options) {
 		m := serve(t, nil)
@@ -88,6 +90,8 @@ func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	p.NotSee("Degraded")
 }
 
+// The Sessions view lists a lock under "Holds" for its holder and under "Waits for" for a waiter. When the holder
+// leaves, the waiter is shown as holding it.
 func TestSessionsSeparateHeldLocksFromWaits(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

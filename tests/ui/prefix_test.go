@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Behind a proxy that strips a path prefix, the UI requests nothing outside of that prefix.
+// Behind a proxy that strips a path prefix, editing, live updates, exports, the Cluster view and the page without
+// JavaScript all work. The curl commands and links include the prefix, and the UI requests nothing outside of it.
 func TestTheUIWorksBehindAPathPrefix(t *testing.T) {
 	t.Parallel()
 	const prefix = "/coordination"

@@ -134,7 +134,8 @@ func gzipped(text string) string {
 	return b.String()
 }
 
-// A save whose responses are lost or replaced by a proxy's is retried and applied once.
+// The first response to a save is lost, and a proxy responds to the next two attempts with its own HTML page. The UI
+// retries until the fourth attempt succeeds, and the save is applied once.
 func TestASaveIsRetriedAfterLostResponses(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -172,7 +173,8 @@ func TestASaveIsRetriedAfterLostResponses(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
-// If the outcome of a save is unknown, a later read reveals it, and the change is not attributed to someone else.
+// If a save is applied but all of its responses are lost, the UI first says that the outcome is unknown. It then
+// recognizes the new version as the user's own text, for both plain and gzip data.
 func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, old, mine string }{{"text", "old", "new"}, {"gzip", gzipped("old"), "new"}} {
@@ -199,7 +201,8 @@ func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 	}
 }
 
-// If the outcome of a delete is unknown, the undo copy is kept and can be restored.
+// If a delete is applied but all of its responses are lost, the UI says that the outcome is unknown. It still offers
+// Undo, which restores the znode.
 func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -225,7 +228,8 @@ func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	}
 }
 
-// A user who closes a dialog during its request is still shown the result.
+// If the user closes the create dialog while its request is in flight and the request fails, a dialog still shows the
+// error.
 func TestAClosedDialogStillReportsItsError(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -246,7 +250,9 @@ func TestAClosedDialogStillReportsItsError(t *testing.T) {
 	p.Within("dialog", "Create a znode").See("A znode with that name already exists.")
 }
 
-// A proxy's response is not mistaken for the server's. web/tests/api.test.js covers other statuses.
+// While a proxy responds to API requests with its own HTML page and status 200, the UI keeps its data, reports that the
+// server is not responding, and runs none of that page's scripts. It catches up once the proxy forwards requests again.
+// web/tests/api.test.js covers other statuses.
 func TestAProxyRespondsInPlaceOfTheServer(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -273,7 +279,8 @@ func TestAProxyRespondsInPlaceOfTheServer(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
-// If a proxy buffers the stream, the UI does not claim to be live.
+// While a proxy withholds the body of the event stream, the UI shows the data but says that it has no live updates. It
+// becomes live once the proxy forwards the stream.
 func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -297,7 +304,8 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	p.AwaitZnode()
 }
 
-// An ETag identifies one znode. A znode that is recreated with the same path and version is a different one.
+// If a znode is deleted and recreated while the save dialog is open, the save is reported as a conflict and writes
+// nothing, although the path and the version are the same.
 func TestASaveDoesNotOverwriteARecreatedZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -9,6 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
+// The UI counts a queue's ready, running and delayed items as they change, and shows each item's state with its worker
+// or its last error. A long queue shows 50 items until the user clicks "Show more".
 func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
 		s := securedSite(t)

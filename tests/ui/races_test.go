@@ -56,7 +56,8 @@ func TestAMoveIsRejectedIfItsSourceChanged(t *testing.T) {
 	}
 }
 
-// An undo does not overwrite a new znode at the same path, and the undo copy is kept.
+// The undo of a delete fails if a new znode has the same path or if the parent is missing. It can be retried, and
+// restores the data once the path is free and the parent exists.
 func TestAnUndoDoesNotOverwriteANewZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

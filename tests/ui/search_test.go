@@ -51,6 +51,9 @@ func TestASearchIsStopped(t *testing.T) {
 	})
 }
 
+// The search extracts a path from quoted text, a log line, a percent-encoded path or a URL of the UI. For a missing
+// path, it offers the nearest parent, and to create the znode with its parents. "Create it again" also offers to create
+// missing parents.
 func TestTheSearchAcceptsPastedPathsAndOffersToCreateMissingOnes(t *testing.T) {
 	tier.Long(t)
 	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {

@@ -71,7 +71,8 @@ func TestSessionsCanBeInspectedAndKilled(t *testing.T) {
 	}
 }
 
-// The view gives the reason, and no longer offers to kill the session.
+// If a client closes its session while the Sessions view shows it, a refresh says why the session ended and removes the
+// Kill button.
 func TestASessionEndsWhileItIsShown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -87,7 +88,8 @@ func TestASessionEndsWhileItIsShown(t *testing.T) {
 	p.Gone("button", "Kill…")
 }
 
-// Data that could not be refreshed is not presented as current.
+// When a refresh fails because the member is down, the Sessions view says "Not refreshed since". The warning disappears
+// after the member restarts.
 func TestSessionsAreMarkedAsStaleWhileTheMemberIsDown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -62,7 +62,8 @@ func TestTheColoursCanBeChosen(t *testing.T) {
 	p.Until("the page is still light after a reload", scheme+" == "+quote(light))
 }
 
-// The initial download is small and comes only from the member.
+// The files that the UI loads before it preloads the other views total at most web.MaxFirstBytes, and it requests
+// nothing from another host.
 func TestTheInitialDownloadIsSmallAndLocal(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -50,7 +50,8 @@ func respondLate(w http.ResponseWriter, r *http.Request, next http.Handler, arri
 	_, _ = w.Write(response.Body.Bytes()) // The page may have disconnected.
 }
 
-// The list for one path is not shown under another path whose list is still loading.
+// When the Watches view switches to another path, it hides the watches of the previous path while the new list is
+// loading.
 func TestThePreviousListIsHiddenWhileTheNextLoads(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -155,7 +156,8 @@ func TestACancelledEditDoesNotStartLater(t *testing.T) {
 	p.Find("button", "Edit")
 }
 
-// A znode that is created while a response says that it is missing is still shown.
+// A znode is created while the no_node response to an earlier read of it is delayed. When that response arrives, the UI
+// shows the new znode and never reports it as missing.
 func TestALateNoNodeResponseDoesNotHideANewZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

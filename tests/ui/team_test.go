@@ -108,6 +108,8 @@ func TestATeamMemberIsOfferedTheirOwnSubtreesAtTheRoot(t *testing.T) {
 	p.Within("dialog", "Create a znode").See("The policy of /app decides who can read")
 }
 
+// Without a reload, a newly granted subtree appears on the user's start page. A revoked subtree hides its data, and the
+// Events view stops following it.
 func TestViewsUpdateWhenATeamsPoliciesChange(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -136,6 +138,8 @@ func TestViewsUpdateWhenATeamsPoliciesChange(t *testing.T) {
 	p.See("Following /announcements, /app and below")
 }
 
+// A user who has no access to the parent of their team's subtree can edit the subtree's root, delete the subtree, undo
+// the delete and import into it. The page shows no denial at the end.
 func TestATeamEditsDeletesUndoesAndImportsAtTheRootOfItsSubtree(t *testing.T) {
 	t.Parallel()
 	s := teamSite(t)

@@ -53,7 +53,9 @@ func awaitRows(p *Page, want ...string) {
 	})
 }
 
-// The tree follows the WAI-ARIA keyboard pattern.
+// The tree follows the WAI-ARIA keyboard pattern: the arrow keys, Home and End move the focus or expand and collapse
+// rows, typing jumps to a name, "*" expands the siblings, and Enter opens the znode. A directory that is collapsed
+// immediately after Enter stays collapsed.
 func TestTheTreeByKeyboard(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -95,7 +97,8 @@ func TestTheTreeByKeyboard(t *testing.T) {
 	awaitRows(p, "/ 1 child", "app 6 children")
 }
 
-// The URL contains the expanded directories and the selected znode, so every view has a link.
+// The URL contains the expanded directories and the selected znode, so opening it in another browser shows the same
+// rows and data. Back restores that view after a click on a breadcrumb.
 func TestAViewOfTheTreeIsALink(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -122,7 +125,8 @@ func TestAViewOfTheTreeIsALink(t *testing.T) {
 	awaitRows(other, before...)
 }
 
-// Badges describe a znode in words, not only by colour.
+// Tree rows label container, TTL, sequential and ephemeral znodes in words. The label of an ephemeral znode links to
+// its session.
 func TestBadgesDescribeTheModeOfAZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -231,7 +235,8 @@ func TestTheSearchCompletesPathsAndFindsText(t *testing.T) {
 	p.Find("heading", "motd")
 }
 
-// An empty tree shows the tour. A step is complete when its event arrives, regardless of the client that caused it.
+// An empty tree shows the "First steps" tour, whose steps can be completed with its buttons or by another client's
+// write. A reload closes the page's session, which deletes the tour's ephemeral znode.
 func TestTheFirstRun(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -314,7 +319,7 @@ func openLargeDirectory(t *testing.T, large, small string) *Page {
 		heap := p.Metric("JSHeapUsedSize")
 		t.Logf("%.0f ms of scripting at least, %.0f for a small one, %.1f MiB of heap", leastLarge*1000, leastSmall*1000, heap/(1<<20))
 		if heap > heapMax {
-			t.Errorf("%.0f bytes of heap, want %d at most", heap, heapMax)
+			t.Errorf("with the large directory open, the heap has %.0f bytes, want at most %d", heap, heapMax)
 		}
 		if leastLarge <= maxRatio*leastSmall {
 			return p

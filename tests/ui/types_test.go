@@ -41,6 +41,7 @@ func TestDuplicateMoveAndImportKeepValueTypes(t *testing.T) {
 	s.wantDocument("/app/c", typedDocument)
 }
 
+// The "More actions" menu stays open and usable when another client gives the displayed directory a value of its own.
 func TestAChangeOfTheZnodeLeavesItsMenuOpen(t *testing.T) {
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
@@ -55,6 +56,8 @@ func TestAChangeOfTheZnodeLeavesItsMenuOpen(t *testing.T) {
 	p.NotSee("Edit as YAML")
 }
 
+// A znode that holds the string "1234" keeps that type, instead of becoming a number, when it is restored with "Create
+// it again" or with the Undo of a delete.
 func TestRecreatedZnodesKeepTheirValueTypes(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
