@@ -26,6 +26,7 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 	}
 }
 
+// The table in docs/http.md lists every error code of openapi.yaml, and no other code.
 func TestEveryErrorCodeIsInTheManual(t *testing.T) {
 	text, err := yaml.YAMLToJSON([]byte(readFile(t, "openapi.yaml")))
 	if err != nil {

@@ -25,8 +25,10 @@ func addPod(s *kubetest.Server, namespace string) {
 		`{"metadata":{"name":"billing"},"spec":{"serviceAccountName":"billing","containers":[{"name":"main","image":"none"}]}}`)
 }
 
-// This follows the section "Kubernetes" of docs/jwt.md. A pod's token grants the permissions of its namespace and
-// service account, even while the API server is down. A token for another audience or from a retired key is rejected.
+// This follows the section "Kubernetes" of docs/jwt.md with a real API server. A pod's token grants the permissions of
+// its namespace and service account, even while the API server is down. After each of two key rotations, tokens from
+// the new key work over HTTP and ZooKeeper's protocol, and tokens from the previous key still work. A token for another
+// audience or from a retired key is rejected.
 func TestAPodLogsInAcrossRotationsOfTheKubernetesSigningKey(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -83,7 +85,7 @@ func TestAPodLogsInAcrossRotationsOfTheKubernetesSigningKey(t *testing.T) {
 		}
 	}
 	if _, _, err := conn.Get("/pay/secret"); !errors.Is(err, zk.ErrNoAuth) {
-		t.Fatalf("without a login: got %v, want %v", err, zk.ErrNoAuth)
+		t.Fatalf("a read over ZooKeeper's protocol without a login returned %v, want %v", err, zk.ErrNoAuth)
 	}
 	overZooKeeper(first)
 

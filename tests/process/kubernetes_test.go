@@ -104,7 +104,7 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 	block, _, _ = strings.Cut(block, "```")
 	var variables []struct{ Name, Value string }
 	if _, err := yaml.Unmarshal([]byte(block), &variables, yaml.DecodeOpts{}); err != nil || len(variables) != 3 {
-		t.Fatalf("the page must set HOLT_JOIN, HOLT_RAFT_ADVERTISE and HOLT_URL: %v, %v", variables, err)
+		t.Fatalf("docs/kubernetes.md sets %v (error: %v), want HOLT_JOIN, HOLT_RAFT_ADVERTISE and HOLT_URL", variables, err)
 	}
 	added := bin.NewMember(t, "more-0")
 	added.Env["HOLT_PEER_SECRET"] = members[0].Env["HOLT_PEER_SECRET"]

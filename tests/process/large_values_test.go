@@ -17,7 +17,9 @@ import (
 	"holt/tests/tier"
 )
 
-// Values of 16 MiB pass through forwarding, the log, a snapshot, the history, a stream, an export and a backup.
+// With HOLT_MAX_DATA_BYTES=16MiB, values of that size pass intact through forwarding to the leader, the log, a
+// snapshot, a revert, a watch stream, an export and a backup, and one more byte is rejected. The values stay readable
+// after a restart with the default limit.
 func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	tier.Long(t)
 	const size = 16 << 20
@@ -69,7 +71,7 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 		must(err)
 		for _, e := range m.Events {
 			if seen++; !bytes.Equal(e.Data, values[e.Path]) {
-				t.Fatalf("the event of %s has %d bytes of other data", e.Path, len(e.Data))
+				t.Fatalf("the event for %s has %d bytes that differ from the value that was written", e.Path, len(e.Data))
 			}
 		}
 		if seen == len(values) {
@@ -107,8 +109,9 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	}
 }
 
-// Values, paths, ACLs and transactions that exceed the limits of version 8 get 503 in a mixed cluster, whichever release
-// leads. They succeed when they are sent again after the upgrade.
+// While some members still run a release with cluster version 8, an upgraded member returns 503 for values, paths, ACLs
+// and transactions that exceed that release's limits, whichever release leads. It also reports the old limit on a
+// transaction's operations. The same writes succeed once all members are upgraded.
 func TestLargeWritesAreRejectedUntilAllVersion8MembersAreUpgraded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -48,6 +48,8 @@ func awaitHandover(t *testing.T, old, follower *harness.Member) {
 	t.Logf("another member committed a write after %v", time.Since(start))
 }
 
+// Each of the leader's peer connections stalls at its first large packet, as in an MTU black hole. After a client sends
+// a write of 30 kB, another member becomes the leader, and small writes succeed.
 func TestALeaderWhoseLargePacketsAreLostGivesUpLeadership(t *testing.T) {
 	t.Parallel()
 	var faulty atomic.Value
@@ -93,12 +95,13 @@ func TestALargeWriteOnEquallySlowDisksKeepsTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now := c.Leader(); now != leader || leader.Log.Has("giving up leadership") || leader.Log.Has("withheld") {
-		t.Errorf("%s gave up its leadership, and %s leads now", leader.Name, now.Name)
+		t.Errorf("the leader was %s and is now %s, want the same leader, with no withheld append or resignation in its log", leader.Name, now.Name)
 	}
 }
 
-// POST /v1/sync returns the header Holt-Pace-Ms only with "Prefer: pace", and its value reflects a slow disk. A client
-// uses it to tell a slow write from a lost one.
+// POST /v1/sync returns the header Holt-Pace-Ms, the member's longest recent wait for its disk or a transaction, only
+// with "Prefer: pace". When each disk sync takes a second, the value rises to at least 500. A client uses it to tell a
+// slow write from a lost one.
 func TestASyncReportsTheMembersPaceOnRequest(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -180,7 +180,7 @@ func (l *load) verify() {
 		}
 		for path, want := range l.created {
 			if got, ok := stored[path]; !ok || got != want {
-				l.t.Errorf("%s was acknowledged with %q and is %q on %s", path, want, got, m.Name)
+				l.t.Errorf("%s was acknowledged with the data %q, but holds %q on %s", path, want, got, m.Name)
 			}
 		}
 		for _, n := range l.counters {

@@ -34,6 +34,8 @@ func helpOf(t *testing.T, args ...string) string {
 // variable is one row of the configuration.
 type variable struct{ preset, meaning string }
 
+// docs/configuration.md has one variable for each flag of holt serve, with the default and the description that the
+// help prints.
 func TestTheManualsConfigurationMatchesTheHelpOfServe(t *testing.T) {
 	help := helpOf(t, "serve")
 	_, help, _ = strings.Cut(help, "--help")
@@ -52,13 +54,13 @@ func TestTheManualsConfigurationMatchesTheHelpOfServe(t *testing.T) {
 		inHelp[name] = variable{strings.TrimSuffix(preset, "]"), meaning}
 	}
 	if len(inHelp) < 10 {
-		t.Fatalf("only %d flags in the help:\n%s", len(inHelp), help)
+		t.Fatalf("the help of holt serve lists %d flags, want at least 10:\n%s", len(inHelp), help)
 	}
 	withoutLinks := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`).ReplaceAllString(readFile(t, "docs/configuration.md"), "$1")
 	for _, row := range tour.Rows(t, withoutLinks, "| variable | default | meaning |") {
 		want, ok := inHelp[row[0]]
 		if got := (variable{row[1], row[2]}); !ok || got != want {
-			t.Errorf("%s: the manual says %+v, the program %+v", row[0], got, want)
+			t.Errorf("%s: the manual says %+v, but the help of holt serve says %+v", row[0], got, want)
 		}
 		delete(inHelp, row[0])
 	}
@@ -78,7 +80,7 @@ func TestTheManualsExitStatusesMatchTheBinary(t *testing.T) {
 	}
 	for _, row := range tour.Rows(t, readFile(t, "docs/cli.md"), "| status | meaning |") {
 		if inHelp[row[0]] != row[1] {
-			t.Errorf("%s: the manual says %q, the program %q", row[0], row[1], inHelp[row[0]])
+			t.Errorf("exit status %s: the manual says %q, but holt help says %q", row[0], row[1], inHelp[row[0]])
 		}
 		delete(inHelp, row[0])
 	}
@@ -154,7 +156,7 @@ func TestTheManualsSubcommandsMatchTheBinary(t *testing.T) {
 		inHelp[m[1]] = true
 	}
 	if len(inHelp) < 10 {
-		t.Fatalf("only %d commands in the help:\n%s", len(inHelp), help)
+		t.Fatalf("holt help lists %d subcommands, want at least 10:\n%s", len(inHelp), help)
 	}
 	for _, row := range subcommandRows(t) {
 		for _, m := range regexp.MustCompile(`\bholt ([a-z]+(?: [a-z][a-z-]+)?)`).FindAllStringSubmatch(row[0], -1) {
@@ -193,6 +195,7 @@ func specRoutes(t *testing.T) map[string]bool {
 	return routes
 }
 
+// docs/http.md and openapi.yaml name the same methods and paths, except that the manual may omit HEAD routes.
 func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
 	routes := specRoutes(t)
 	named := map[string]bool{}
@@ -206,7 +209,7 @@ func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
 		}
 	}
 	if len(named) < 10 {
-		t.Fatalf("the manual names only %d routes", len(named))
+		t.Fatalf("docs/http.md names %d routes, want at least 10", len(named))
 	}
 	for route := range named {
 		if !routes[route] {

@@ -152,7 +152,7 @@ func TestQueriesKeepClustersApart(t *testing.T) {
 	for _, q := range alertQueries(t) {
 		for _, grouping := range groupingPattern.FindAllStringSubmatch(q.expr, -1) {
 			if !strings.HasPrefix(grouping[1], "namespace, job") {
-				t.Errorf("%s mixes clusters with %q", q.name, grouping[0])
+				t.Errorf("the alert %s has the clause %q, want one that begins with namespace and job", q.name, grouping[0])
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func TestQueriesKeepClustersApart(t *testing.T) {
 		for _, target := range p.Targets {
 			for _, selector := range selectorPattern.FindAllStringSubmatch(target.Expr, -1) {
 				if !strings.HasPrefix(selector[2], `namespace="$namespace",job=~"$job"`) {
-					t.Errorf("panel %q shows %s of all clusters", p.Title, selector[1])
+					t.Errorf("panel %q selects %s from all clusters, want a filter on namespace and job", p.Title, selector[1])
 				}
 			}
 		}

@@ -87,8 +87,8 @@ func metricNames(text string, types map[string]string) []string {
 	return out
 }
 
-// A member exports exactly the metrics in docs/metrics.md, apart from optional ones. They pass promtool's checks, and a
-// znode that was only written does not appear in a label.
+// A member exports every metric in docs/metrics.md except those of unconfigured features, and no holt_ metric that is
+// missing there. The output passes promtool's checks, and does not reveal the path of an ordinary znode.
 func TestMetricsMatchTheManualAndPassPromtool(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -124,6 +124,8 @@ func TestMetricsMatchTheManualAndPassPromtool(t *testing.T) {
 	}
 }
 
+// promtool accepts the alert rules and the example Prometheus configuration, and the rule tests pass. Each alert fires
+// in at least one of those tests.
 func TestEveryAlertHasAPassingRuleTest(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -175,7 +177,7 @@ func expressions(t *testing.T) map[string]string {
 		for _, target := range p.Targets {
 			expr := strings.NewReplacer("$__rate_interval", "1m", "$job", "holt.*", "$namespace", "").Replace(target.Expr)
 			if strings.Contains(expr, "$") {
-				t.Errorf("panel %q: there is no such variable: %s", p.Title, expr)
+				t.Errorf("the query of panel %q uses an undefined variable: %s", p.Title, expr)
 			}
 			out[expr] = p.Title
 		}
@@ -183,6 +185,8 @@ func expressions(t *testing.T) map[string]string {
 	return out
 }
 
+// The Grafana dashboard has its title, UID and variables. Its panels have unique IDs, use the selected data source and
+// fit the grid without overlapping, and promtool can parse all their queries.
 func TestTheDashboardHasAValidLayoutAndQueries(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

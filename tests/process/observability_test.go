@@ -24,7 +24,9 @@ func sum(t *testing.T, c *harness.Cluster, name string) (total float64) {
 	return total
 }
 
-// The counters reflect a known series of requests. Each member also reports its peers, leader, readiness and log size.
+// After a known series of requests, the metrics count the applied, refused and forwarded writes, a session's opening,
+// renewal and closing, and a watch stream with its messages. Each member also reports its peers, leader, readiness and
+// log size.
 func TestMetricsCountWritesSessionsAndStreams(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -158,7 +160,7 @@ func TestARequestIsFoundInTheLogsOfTheMembers(t *testing.T) {
 	}
 	for _, m := range c.Members {
 		if m.Log.Has("topsecret") {
-			t.Errorf("%s logs data or a key", m.Name)
+			t.Errorf("the log of %s contains the znode's data or the idempotency key, want neither", m.Name)
 		}
 	}
 }

@@ -263,7 +263,7 @@ func (c *closedCluster) compare(t *testing.T, runner rowRunner, row permissionRo
 	}
 	want := c.run(t, runner, row, referenceUser, perms, false)
 	if want.failed != (row.flags&isRejected != 0) || want.denial != nil {
-		t.Fatalf("the superuser's result does not suit the row:\n%.4000s", want.raw)
+		t.Fatalf("the superuser got this result, want no denial, and a failure only if the row has isRejected:\n%.4000s", want.raw)
 	}
 	for _, atRoot := range places {
 		if got := c.run(t, runner, row, user, perms, atRoot); got.output != want.output || got.tree != want.tree || got.denial != nil {
@@ -416,6 +416,8 @@ func TestEveryRouteNamesThePermissionThatIsMissing(t *testing.T) {
 	}
 }
 
+// holt mv, holt set --acl and holt import each run as a user who lacks a required permission. The command fails, names
+// the missing permission or the group that has it, and leaves the znodes unchanged.
 func TestSubcommandsThatLackAPermissionNameItAndChangeNothing(t *testing.T) {
 	t.Parallel()
 	c := startClosedCluster(t, false)
@@ -432,7 +434,7 @@ func TestSubcommandsThatLackAPermissionNameItAndChangeNothing(t *testing.T) {
 	} {
 		untouched := c.run(t, runScript, permissionRow{given: tt.row.given, do: "true"}, limitedUser, tt.row.needs, true)
 		if got := c.run(t, runScript, tt.row, limitedUser, tt.row.needs, true); !got.failed || !strings.Contains(got.raw, tt.want) || got.tree != untouched.tree {
-			t.Errorf("with %q, %s gives\n%s%swant %q and no change", tt.row.needs, tt.row.do, got.raw, got.tree, tt.want)
+			t.Errorf("with the permissions %q, %s gives\n%s%swant a failure with %q and no change", tt.row.needs, tt.row.do, got.raw, got.tree, tt.want)
 		}
 	}
 }
@@ -482,8 +484,9 @@ func TestEverySubcommandHasARowOfPermissions(t *testing.T) {
 	}
 }
 
-// A team's conditional write with an idempotency key gets the same response when it is retried on a member of the other
-// release. Release 0.15.0 is the last that denies a team these writes at the root of its subtree.
+// In a cluster that mixes this release with 0.15.0, a user who has permissions only on a subtree sends conditional
+// writes and an import with idempotency keys. A retry on a member of the other release gets the same response as the
+// first attempt. Release 0.15.0 is the last that denies such a user these writes at the root of the subtree.
 func TestKeyedSwapOfATeamIsReplayedByRelease15(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

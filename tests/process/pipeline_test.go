@@ -63,7 +63,8 @@ func TestAPipelineKeepsItsOrderUnderFaults(t *testing.T) {
 }
 
 // A client can wait for each response before it sends the next line. This works on every member, over HTTP/1.1 and h2c,
-// and with curl.
+// and with curl. The metric holt_pipelines counts the pipeline until the client ends its request, which also ends the
+// response.
 func TestAPipelineRespondsBeforeItsRequestEnds(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -43,8 +43,8 @@ assert (read.content, read.encoding) == (b"\xff\xfe\x00", None), read.headers
 	}
 }
 
-// Resuming could join two versions of a document, so it fails and leaves the file unchanged. A new download succeeds,
-// and a request for the first or last bytes of a znode returns its whole value.
+// Resuming a download could join two versions of a document, so wget -c and curl -C fail and leave the partial file
+// unchanged. A new download succeeds, and a range request for a znode returns its whole value.
 func TestWgetAndCurlCannotResumeAPartialDownload(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -12,8 +12,9 @@ import (
 	"holt/tests/tier"
 )
 
-// The commands and files of docs/production.md start a cluster; only addresses and directories are replaced. Prometheus
-// detects an outage, and two members that lose their disks refuse writes instead of serving an empty tree.
+// The commands and files of docs/production.md start a cluster; only addresses, directories and the scrape interval are
+// replaced. Prometheus detects an outage. With HOLT_AWAIT_DATA, two members that lose their disks refuse writes, and
+// holt doctor advises running holt recover on the third.
 func TestTheProductionPage(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -115,7 +115,7 @@ func TestAClientCannotChooseItsAddressBehindTheManualsProxies(t *testing.T) {
 			res.Body.Close()
 		}
 		if want := `"address":"127.0.0.5"`; !strings.Contains(string(body), want) {
-			t.Errorf("the history is %s, want %s", body, want)
+			t.Errorf("after a write with a forged X-Forwarded-For, the history is %s, want it to contain %s", body, want)
 		}
 	}
 	t.Run("nginx", func(t *testing.T) { check(t, startNginx(t, m, proxySettings(t, "nginx"), "/readyz"), "/nginx") })

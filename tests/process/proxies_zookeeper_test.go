@@ -34,8 +34,9 @@ func startZooKeeperBalancer(t *testing.T, c *zktest.Cluster) string {
 	return addr
 }
 
-// The session, its ephemeral znode and its watch survive the isolation of one member and the kill of the next. The PROXY
-// protocol passes on the client's address for an ip ACL.
+// A ZooKeeper client connects through HAProxy with the settings of docs/proxies.md. Its session, ephemeral znode and
+// watch survive the isolation of the member that serves it, and then the kill of the next one. The PROXY protocol
+// passes on the client's address for an ip ACL.
 func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -87,7 +88,7 @@ func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {
 	select {
 	case event := <-created:
 		if event.Type != zk.EventNodeCreated || conn.SessionID() != session {
-			t.Errorf("got %+v in session %d, want the creation in session %d", event, conn.SessionID(), session)
+			t.Errorf("the watch on /signal delivered %+v in session %d, want its creation in session %d", event, conn.SessionID(), session)
 		}
 	case <-time.After(harness.SettleTime):
 		t.Error("the watch did not fire after /signal was created")

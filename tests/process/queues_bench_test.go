@@ -27,7 +27,8 @@ type queueLoad struct {
 // maxMeasuredItems bounds the part of a backlog that is worked off.
 const maxMeasuredItems = 2000
 
-// BenchmarkQueue works off a backlog with the Go client. The figures leave out the request that adds an item.
+// BenchmarkQueue measures how fast Go clients take and complete the items of a full queue, and the requests and server
+// CPU time per item. The figures exclude the request that adds an item.
 func BenchmarkQueue(b *testing.B) {
 	for _, load := range []queueLoad{
 		{1, 1, 100, 0, false}, {1, 100, 100, 0, false}, {1, 1, 100_000, 0, false}, {1, 100, 100_000, 0, false}, {1, 100, 10_000, 10_000, false},

@@ -220,7 +220,8 @@ func (s *recipeShell) checkInvariants(copies int) {
 		applied, len(s.numbers("fenced")), len(s.numbers("passed")), len(queued), last)
 }
 
-// The recipes must not report success if a lock entry's path is reused, the URL is wrong, or a proxy removes ETags.
+// The shell recipes of the manual report a failure in three cases: a transaction uses the fence of an earlier lock
+// entry with the same path, the URL is wrong, or a proxy removes the ETag or If-None-Match header.
 func TestShellRecipesFailSafely(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -282,8 +283,8 @@ func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
 	}
 }
 
-// The session expires after the script has exited. A loop that outlived the script would keep the session's locks
-// forever.
+// A script starts the background keepalive loop of docs/tutorial.md and exits, after which its session expires. A loop
+// that outlived the script would keep the session's locks forever.
 func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -495,8 +496,9 @@ func TestRecipesNeitherAlterNorExecuteNamesAndValues(t *testing.T) {
 	})
 }
 
-// The output of a command can contain stored values, so a shell must not execute it. The steps that move a subtree must stop
-// after a failed export, even if an older file exists.
+// No page of the manual pipes a command's output into a shell, because that output can contain stored values. The
+// commands in docs/operations.md that move a subtree import nothing after a failed export, even if an older export file
+// exists, and they succeed once the subtree exists.
 func TestTheManualPipesNothingIntoAShellAndImportsNoFailedExport(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -31,12 +31,13 @@ func TestOnlyOneOfTwoReplacementsTakesTheName(t *testing.T) {
 	now := c.Of(c.Members[0], c.Members[1], winner.Ready())
 	now.Votes(harness.SettleTime, winner)
 	if known := now.Known("c"); known.RaftAddr != winner.RaftAddr {
-		t.Errorf("the member is %+v, want the address %s", known, winner.RaftAddr)
+		t.Errorf("the cluster lists member c as %+v, want the winning replacement's address %s", known, winner.RaftAddr)
 	}
 }
 
-// A replaced member that restarts with its old data and addresses is not ready, and logs that it must be stopped. Its
-// replacement remains the voter.
+// A replaced member that restarts with its old data and addresses is not ready, and logs that it must be stopped. holt
+// doctor reports that it has no leader, and suggests a command that shows the replacement. The replacement remains the
+// voter, even after a restart with HOLT_REPLACE still set.
 func TestAReplacedMemberThatRestartsDoesNotTakeItsNameBack(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -59,7 +60,7 @@ func TestAReplacedMemberThatRestartsDoesNotTakeItsNameBack(t *testing.T) {
 	restartGracefully(m) // HOLT_REPLACE is still set.
 	awaitWrite(t, m, "/after")
 	if known := now.Known("c"); known.RaftAddr != m.RaftAddr || !known.Voter {
-		t.Errorf("the member is %+v, want a voter at %s", known, m.RaftAddr)
+		t.Errorf("after the old member returned, the cluster lists c as %+v, want a voter at the replacement's address %s", known, m.RaftAddr)
 	}
 }
 

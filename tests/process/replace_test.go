@@ -89,8 +89,8 @@ func wantNoDataDirectory(t *testing.T, m *harness.Member) {
 	}
 }
 
-// HOLT_REPLACE exits with status 2 if the member is running, even in a partition, or if its name is unknown. The
-// membership stays unchanged.
+// A server with HOLT_REPLACE exits with status 2 and creates no data directory if the member that it names is unknown
+// or still running, even in a partition. The membership stays unchanged.
 func TestARunningMemberIsNotReplaced(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -169,7 +169,7 @@ func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	awaitWrite(t, survivor, "/after")
 	leader.Start().Ready()
 	if known := now.Known(m.Name); known.RaftAddr != m.RaftAddr || !known.Voter {
-		t.Errorf("the member is %+v, want a voter at the replacement's address", known)
+		t.Errorf("after the old member resumed, the cluster lists its name as %+v, want a voter at the replacement's address", known)
 	}
 	old.Kill()
 	l.awaitWrites(100)

@@ -59,10 +59,11 @@ func sendAsUser(t *testing.T, m *harness.Member, user, password, method, target,
 	return res.StatusCode, string(text)
 }
 
-// The members are replaced one at a time under writes, and no acknowledged write is lost. The long variant starts from
-// the released binary, and checks that no new kind of write reaches an old member. The short variant starts from this
-// binary. After the upgrade, the new kinds of write succeed. A backup then includes policies and accounts, and restoring
-// an older one removes the policy only with with_access.
+// The members are restarted with this binary one at a time under writes, and no acknowledged write is lost. The short
+// variant also starts from this binary. The long variant starts from the released one, and checks that the mixed
+// cluster refuses ZooKeeper sessions and the writes that old members cannot apply, such as those of users, policies and
+// quotas. After the upgrade, those writes succeed. A new backup then restores a policy, and restoring an older backup
+// removes the policy only if with_access is set.
 func TestRollingUpgradeUnderWrites(t *testing.T) {
 	t.Parallel()
 	from := bin
@@ -135,7 +136,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 			t.Errorf("a write with a login in a mixed cluster: %d %s, want 201", status, body)
 		}
 		if zktest.Word(zktest.Addr(m), "isro") == "rw" {
-			t.Error("the ZooKeeper port serves sessions in a mixed cluster")
+			t.Error("the ZooKeeper port serves sessions in a mixed cluster, want it to wait until all members are upgraded")
 		}
 		awaitWrites()
 		for _, old := range c.Members[i+1:] {
@@ -168,7 +169,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		owner, anonymous int
 	}{{"", oldBackup, 404, 403}, {"&with_access=true", oldBackup, 404, 404}, {"", backup, 200, 403}} {
 		if status, body := asRoot(c.Members[1], "PUT", "/v1/snapshot?replace=true"+step.query, step.backup); status != http.StatusOK {
-			t.Fatalf("restore: %d %s, want 200", status, body)
+			t.Fatalf("restoring a backup returned %d %s, want 200", status, body)
 		}
 		for _, m := range c.Members {
 			const secret = "/v1/znodes/pay/secret?consistency=linearizable"
@@ -180,6 +181,9 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 	}
 }
 
+// After holt policy set restricts a subtree to a group, an anonymous caller cannot list, watch or observe it, or remove
+// the policy. Even a superuser cannot move a znode out of the policy, but can copy it with --force. holt policy get,
+// holt whoami and the denials name the policy or ACL that applies. After holt policy rm, anyone can read the subtree.
 func TestPolicySubcommandsControlAccessToASubtree(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")

@@ -34,8 +34,9 @@ type runbooks struct {
 	messages   chan client.Message
 }
 
-// The manual's rotations, replacements, moves and recoveries work in any order on one cluster. No write is lost, and an
-// application keeps its session and lock except across a recovery or a rebuild.
+// The manual's procedures for rotating credentials, replacing and moving members, recovering a quorum and rebuilding
+// from a backup run in a random order on one cluster. No write is lost, and holt doctor finds no differing settings at
+// the end. An application keeps its session, lock and watch position except across the recovery and the rebuild.
 func TestRunbooksInARandomOrder(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -71,7 +72,7 @@ func followRunbooks(t *testing.T, seed uint64) {
 		t.Errorf("the znodes %v remain, want one for each of %d steps", got, len(steps))
 	}
 	if _, out := r.run("holt doctor --all"); strings.Contains(out, "the members differ") {
-		t.Errorf("the doctor objects to the settings that the runbooks have left:\n%s", out)
+		t.Errorf("after the runbooks, holt doctor reports that the members differ, want no such finding:\n%s", out)
 	}
 }
 
@@ -196,7 +197,8 @@ func (r *runbooks) rotateToken() {
 	r.must(`holt token revoke app $(holt token ls app | awk '$4 == "first" {print $1}')`)
 }
 
-// replaceTwo retires the second machine as soon as the signal allows, which ends the cluster if the first has no vote yet.
+// replaceTwo replaces the second member as soon as holt status succeeds. The cluster would lose its quorum if the first
+// replacement were not yet a voter by then.
 func (r *runbooks) replaceTwo() {
 	all := r.shuffled()
 	for _, m := range all[:2] {
@@ -294,7 +296,7 @@ func (r *runbooks) nextMessage() client.Message {
 		}
 	case <-time.After(harness.SettleTime):
 	}
-	r.t.Fatal("the stream has ended or is silent")
+	r.t.Fatal("the application's watch has ended or is silent, want another message")
 	return client.Message{}
 }
 

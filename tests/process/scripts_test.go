@@ -95,6 +95,7 @@ func TestTheRecipesPageWorksInOtherShells(t *testing.T) {
 	}
 }
 
+// The examples in docs/recipes.md print the output shown when the server is the previous release.
 func TestTheRecipesPageWorksWithThePreviousRelease(t *testing.T) {
 	tier.Long(t)
 	previous, err := harness.BuildPrevious()
@@ -120,6 +121,7 @@ func runRecipesPage(t *testing.T, tools scriptTools, server *harness.Binary, she
 	}
 }
 
+// docs/recipes.md contains exact copies of register.sh, instances.sh, config.sh, watch.sh and counter.sh from docs/.
 func TestTheRecipesPagePrintsTheShippedScripts(t *testing.T) {
 	page := readFile(t, "docs/recipes.md")
 	for _, name := range []string{"register.sh", "instances.sh", "config.sh", "watch.sh", "counter.sh"} {
@@ -200,6 +202,8 @@ for _ in range(1000):
         threading.Timer(delays[server], server.sendto, (header + question + answer, sender)).start()
 `
 
+// The functions in docs/recipes.sh open a session and a stream by host name even if a DNS server is silent, is slow, or
+// does not know the name.
 func TestScriptsReachAMemberDespiteAFaultyNameServer(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -419,6 +423,8 @@ func testScriptRestarts(t *testing.T, tools scriptTools) {
 	r.await("the list is empty", func() bool { return strings.HasSuffix(f.instances.output(), "[]\n") })
 }
 
+// testScriptsAfterAWipe checks that the scripts notice when the cluster is replaced by an empty one. The watch reports
+// a reset, the other readers follow the new data, and the master and the worker exit.
 func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	wipe := func() {
@@ -627,7 +633,7 @@ func testTasksUnderKills(t *testing.T, tools scriptTools) {
 	}
 	for _, result := range r.children(root + "/status") {
 		if result.Data != want[result.Name] || result.Stat.Version != 0 {
-			t.Errorf("a result is %+v, want %q, written once", result, want[result.Name])
+			t.Errorf("a task's result is %+v, want the data %q at version 0", result, want[result.Name])
 		}
 	}
 	for _, script := range survivors {
@@ -646,6 +652,8 @@ func testTasksUnderKills(t *testing.T, tools scriptTools) {
 	}
 }
 
+// testReplacedMasterAndWorker checks that a master that has lost its role and a worker whose session has expired both
+// exit, and that their successors complete the tasks.
 func testReplacedMasterAndWorker(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	oldMaster := r.start("master.sh", "/crew")
@@ -707,6 +715,8 @@ func testLockScripts(t *testing.T, tools scriptTools) {
 	r.wantData("/progress", "invoices")
 }
 
+// testRequestArguments checks how the shell function request handles valid and invalid arguments and endpoints, and how
+// it reports errors.
 func testRequestArguments(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	r.put("/a", "old")

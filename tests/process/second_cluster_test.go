@@ -70,7 +70,8 @@ func servesEmptyTree(m *harness.Member) bool {
 	return m.Status("/v1/znodes/config") == http.StatusNotFound
 }
 
-// watchTime exceeds the time for which a founder listens, and that after which a leader claims it.
+// watchTime exceeds both the time for which a founder listens for an existing cluster, and the time that the leader of
+// that cluster takes to contact the founder.
 const watchTime = 4 * time.Second
 
 // watchFor calls check repeatedly for the given time.
@@ -89,7 +90,8 @@ func awaitDoctor(t *testing.T, m *harness.Member, text string) {
 	})
 }
 
-// Founding or recovered members restart with empty disks. No member serves an empty tree or exits.
+// Members that bootstrapped a cluster, or on which holt recover was run, restart with empty disks and unchanged
+// settings. They either catch up or log why they do not bootstrap again. No member serves an empty tree or exits.
 func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	awaiting := func(t *testing.T) *harness.Cluster {
@@ -140,7 +142,7 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 			check := func() {
 				for _, m := range c.Members {
 					if servesEmptyTree(m) {
-						t.Fatalf("%s serves an empty tree", m.Name)
+						t.Fatalf("after the restart with empty disks, %s returns 404 for /config, want the data or a refusal", m.Name)
 					}
 				}
 			}
@@ -152,15 +154,17 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 			watchFor(watchTime, check)
 			for _, m := range c.Members {
 				if m.Ended() {
-					t.Errorf("%s has exited", m.Name)
+					t.Errorf("after the restart with empty disks, %s has exited, want it to keep running", m.Name)
 				}
 			}
 		})
 	}
 }
 
-// Wiped founders bootstrap a second cluster while the other members are down. When those return, the second cluster stops
-// serving, and holt doctor reports it on every member.
+// Wiped founders bootstrap a second cluster while the other members are down. When those return, the second cluster
+// stops serving, and holt doctor reports it on every member. holt get with all endpoints returns the original data, and
+// holt status suggests HOLT_REPLACE. In the long tier, the wiped members then rejoin that way, and holt doctor stops
+// reporting the problem.
 func TestASecondClusterGivesWayAndIsNamed(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -292,6 +296,6 @@ func TestOnlyAFirstStartWithPeerCredentialsListens(t *testing.T) {
 	m.Exit(harness.SettleTime)
 	m.Start().Ready()
 	if got := strings.Count(m.Log.String(), listening); got != 1 {
-		t.Errorf("the member listened %d times in two starts, want once", got)
+		t.Errorf("the member listened for an existing cluster %d times in two starts, want once", got)
 	}
 }

@@ -92,7 +92,8 @@ func TestTheReasonForASessionsEndIsReported(t *testing.T) {
 }
 
 // Session deadlines exist only in the leader's memory. After an outage of the whole cluster that is longer than the
-// session timeout, every session gets its full timeout again.
+// session timeout, every session gets its full timeout again. Sessions that are renewed survive, and one that is not
+// renewed expires only after that time.
 func TestSessionsOutliveARestartOfTheWholeCluster(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

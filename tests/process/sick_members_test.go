@@ -142,7 +142,7 @@ func (w *lockWaiters) awaitCause(fault time.Time, cause string) {
 	}
 	w.await(fault, "the ZooKeeper client is disconnected", func() bool { return w.victim.Metric("holt_zookeeper_sessions") == 0 })
 	if got := zktest.Word(zktest.Addr(w.victim), "isro"); got == "rw" {
-		w.t.Errorf("isro = %q, want that the member is not serving", got)
+		w.t.Errorf("isro = %q on the unhealthy member, want a response that it is not serving", got)
 	}
 	if got := w.victim.Status("/v1/znodes/go"); got != http.StatusOK {
 		w.t.Errorf("a local read got status %d, want 200", got)
@@ -172,8 +172,9 @@ func (w *lockWaiters) release(fault time.Time) {
 	}
 }
 
-// While its disk is hung or full, a follower sends its waiting clients to other members. It serves again once the disk
-// recovers.
+// While its disk is hung or full, a follower fails /readyz, ends its streams and long polls, and disconnects ZooKeeper
+// clients, but passes /livez and serves local reads. Its lock waiters get their locks through another member. It logs
+// the problem once, and serves again when the disk recovers.
 func TestAFollowerWithAFailingDiskStepsAsideAndReturns(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -199,7 +200,7 @@ func TestAFollowerWithAFailingDiskStepsAsideAndReturns(t *testing.T) {
 			zktest.AwaitServing(t, victim)
 			victim.AwaitLog("sends its clients")
 			if got := strings.Count(victim.Log.String(), "sends its clients"); got != 1 {
-				t.Errorf("the member logged its sickness %d times, want once", got)
+				t.Errorf("the member logged %d times that it sends its clients away, want once", got)
 			}
 		})
 	}
@@ -222,6 +223,9 @@ func TestALeaderThatCannotBeDialedHandsOver(t *testing.T) {
 	w.release(begun)
 }
 
+// An isolated follower fails /readyz with no_quorum and disconnects ZooKeeper clients, but keeps serving local reads,
+// an HTTP stream and a long poll. Its lock waiters get their locks through another member. It accepts ZooKeeper clients
+// again after the partition heals.
 func TestAMemberWithoutAQuorumClosesZooKeeperConnectionsAndKeepsStreams(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -234,7 +238,7 @@ func TestAMemberWithoutAQuorumClosesZooKeeperConnectionsAndKeepsStreams(t *testi
 	w.awaitCause(begun, "no_quorum")
 	w.release(begun)
 	if len(w.ended) > 0 {
-		t.Errorf("the member ended a stream or a long poll with status %d", <-w.ended)
+		t.Errorf("the isolated member ended a stream or a long poll with status %d, want both to stay open", <-w.ended)
 	}
 	s.Heal()
 	zktest.AwaitServing(t, followers[0])
@@ -286,7 +290,7 @@ func TestAPauseOfAllMembersIsNotASickness(t *testing.T) {
 	}
 	for _, m := range c.Members {
 		if m.Ready().Log.Has("sends its clients") {
-			t.Errorf("member %s blamed itself for the pause", m.Name)
+			t.Errorf("after the pause, member %s logged that it sends its clients away, want it to remain healthy", m.Name)
 		}
 	}
 }

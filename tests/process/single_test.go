@@ -53,7 +53,7 @@ func TestASingleMemberKeepsAcknowledgedWritesAfterAKill(t *testing.T) {
 			t.Fatalf("after the restart, Get(%s) = %v, want the acknowledged write %d", path, err, i)
 		}
 		if string(z.Data) != fmt.Sprint(i) || z.Stat.Version != 0 {
-			t.Fatalf("%s: %q in version %d, want %d in version 0", path, z.Data, z.Stat.Version, i)
+			t.Fatalf("after the restart, %s holds %q at version %d, want %d at version 0", path, z.Data, z.Stat.Version, i)
 		}
 		i++
 	}
@@ -69,7 +69,7 @@ func TestSIGTERMAndSIGINTStopAMemberCleanly(t *testing.T) {
 		}
 		m.Signal(s)
 		if code := m.Exit(endTime); code != 0 {
-			t.Errorf("%v: exit code %d, want 0", s, code)
+			t.Errorf("after the signal %q, the member exited with status %d, want 0", s, code)
 		}
 		z, err := m.Start().Ready().Client().Get(t.Context(), "/kept", client.Local)
 		if err != nil || string(z.Data) != "yes" {
@@ -78,6 +78,8 @@ func TestSIGTERMAndSIGINTStopAMemberCleanly(t *testing.T) {
 	}
 }
 
+// A second process on a data directory that is in use exits with status 8 and advises stopping the first, which still
+// accepts writes.
 func TestTwoProcessesNeverShareADataDirectory(t *testing.T) {
 	t.Parallel()
 	first := bin.NewMember(t, "first").Start().Ready()
@@ -90,7 +92,7 @@ func TestTwoProcessesNeverShareADataDirectory(t *testing.T) {
 		t.Errorf("the message lacks the directory or the remedy:\n%s", second.Log)
 	}
 	if _, err := first.Client().Put(t.Context(), "/still", nil, client.Any()); err != nil {
-		t.Errorf("the first member was disturbed: %v", err)
+		t.Errorf("after the second process was refused, a write to the first member failed: %v", err)
 	}
 }
 
@@ -107,7 +109,7 @@ func TestAMemberKeepsItsName(t *testing.T) {
 	m.Kill()
 	m.Env["HOLT_NAME"] = "beta"
 	if code := m.Start().Exit(endTime); code != exitStorage {
-		t.Errorf("under another name: exit code %d, want %d", code, exitStorage)
+		t.Errorf("started under another name, the member exited with status %d, want %d", code, exitStorage)
 	}
 	if !m.Log.Has("alpha", "beta", "what to do") {
 		t.Errorf("the message should contain both names and a remedy:\n%s", m.Log)
@@ -129,6 +131,8 @@ func TestARestartLogsThatBootstrapSettingsAreIgnored(t *testing.T) {
 	m.AwaitLog("HOLT_CLUSTER applies only to the first start")
 }
 
+// For each invalid setting, the member exits with status 2 and a message that identifies the mistake without revealing
+// the peer secret.
 func TestAnInvalidConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
 	const secret = "tooshort"
@@ -159,7 +163,7 @@ func TestAnInvalidConfigurationIsRefused(t *testing.T) {
 				t.Errorf("the member exited with status %d, want %d", code, exitUsage)
 			}
 			if !m.Log.Has(c.wantMessage) || strings.Contains(m.Log.String(), secret) {
-				t.Errorf("want a message with %q and without the secret:\n%s", c.wantMessage, m.Log)
+				t.Errorf("the log lacks %q or reveals the secret, want that message without the secret:\n%s", c.wantMessage, m.Log)
 			}
 		})
 	}
@@ -177,6 +181,8 @@ func TestAnEmptyVariableIsUnset(t *testing.T) {
 	m.Start().Ready()
 }
 
+// Of three founding members, the two that share a peer secret form the cluster. The third is not ready, and responds to
+// reads with 503. The failed authentication is logged, but neither secret is.
 func TestAMemberWithTheWrongPeerSecretCannotJoin(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)
@@ -247,7 +253,7 @@ func TestACrashUnderTheUnitDoesNotLookLikeAnInvalidConfiguration(t *testing.T) {
 	for _, signal := range []syscall.Signal{syscall.SIGABRT, syscall.SIGSEGV} {
 		m.StartAs(nil, "/bin/sh", "-c", `ulimit -c 0 && exec "$0" serve`, bin.Path).Ready().Signal(signal)
 		if status := m.Exit(endTime); status == exitUsage || status == 0 {
-			t.Errorf("after the signal %q, the member exits with %d, and the unit would not restart it", signal, status)
+			t.Errorf("after the signal %q, the member exited with %d, want neither 0 nor 2, so that systemd restarts it", signal, status)
 		}
 	}
 	m.Env["HOLT_HEARTBEAT"] = "never"

@@ -61,17 +61,20 @@ func failOverOnSlowDisks(t *testing.T, members int, delay time.Duration, signal 
 		awaitWrite(t, m, "/through-"+m.Name)
 	}
 	if got := witness.Metric("holt_raft_term"); got != term {
-		t.Errorf("the term changed from %v to %v after the failover", term, got)
+		t.Errorf("the term changed from %v to %v after the failover, want no further election", term, got)
 	}
 	old.Kill()
 }
 
+// After the leader is killed, every survivor accepts a write, and no further election happens during those writes.
 func TestFailoverSucceedsWithDiskSyncsOf250Milliseconds(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	failOverOnSlowDisks(t, 3, 250*time.Millisecond, syscall.SIGKILL)
 }
 
+// After the leader of three or five members is killed or frozen, every survivor accepts a write, and no further
+// election happens during those writes.
 func TestFailoverSucceedsWithDiskSyncsOfOneSecond(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -110,7 +113,7 @@ func TestThePreviousReleaseContinuesAnInterruptedElection(t *testing.T) {
 			m.StartAs(nil, binary.Path, "serve")
 			harness.Eventually(t, harness.ReadyTime, "member "+m.Name+" is live", func() bool { return m.Status("/livez") == http.StatusOK })
 			if got := m.Metric("holt_raft_term"); got < reported[m] {
-				t.Errorf("member %s was in term %v, but restarts in term %v", m.Name, reported[m], got)
+				t.Errorf("member %s was in term %v, but restarted in term %v, want no lower term", m.Name, reported[m], got)
 			}
 			m.Kill()
 		}

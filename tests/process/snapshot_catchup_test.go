@@ -77,8 +77,9 @@ func TestAMemberKilledBeforeAcknowledgingASnapshotCatchesUp(t *testing.T) {
 	}
 }
 
-// A leader must stop cleanly on SIGTERM while a frozen member has not acknowledged a snapshot. That transfer has a
-// timeout of minutes, but Compose and systemd wait only 30 seconds.
+// On SIGTERM, a leader closes all its components and exits with status 0, although a frozen member has not acknowledged
+// a snapshot. The shutdown must abort that transfer, whose timeout is longer than the 30 seconds that Compose and
+// systemd wait.
 func TestALeaderIsStoppedWhileAFrozenMemberInstallsASnapshot(t *testing.T) {
 	tier.Integration(t)
 	c, frozen, _ := startWithUnacknowledgedSnapshot(t)
@@ -92,6 +93,8 @@ func TestALeaderIsStoppedWhileAFrozenMemberInstallsASnapshot(t *testing.T) {
 	t.Logf("stopped after %v", time.Since(begun).Round(time.Millisecond))
 }
 
+// With one bit flipped in each snapshot, the member exits with status 8, logs the damage and a remedy, and leaves the
+// sizes of its files unchanged.
 func TestAMemberRefusesToStartIfEverySnapshotIsDamaged(t *testing.T) {
 	m := bin.NewMember(t, "flipped")
 	m.Env["HOLT_SNAPSHOT_BYTES"] = smallSnapshots["HOLT_SNAPSHOT_BYTES"]

@@ -160,7 +160,8 @@ func TestRemovedPodsStayOutsideUntilTheHookAddsThemBack(t *testing.T) {
 	p.holt("get /missed --consistency=linearizable --timeout=1m --endpoints="+p.members[1].Env["HOLT_URL"], 0, "yes")
 }
 
-// The pod misses its removal, and then asks the cluster to update its URL, as it does after TLS has been turned on.
+// A pod is removed while it is down. It restarts with another URL, as it would after TLS has been turned on, and
+// therefore asks the cluster to update its addresses. Its /readyz then reports that it is not a member.
 func TestARemovedPodCannotAddItselfByRegisteringItsAddresses(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -91,7 +91,7 @@ func TestAStreamOpensWhereThereIsNoLeader(t *testing.T) {
 	f := alone.Follow(0, "/v1/watch/n?recursive=true&initial=true")
 	open := f.Await(harness.SettleTime, "open", func(m harness.Message) bool { return m.Event == "open" })
 	if s := parseMessage(t, open.Message); s.Leader == nil || *s.Leader != "" || s.Zxid < before {
-		t.Errorf(`open without a leader: %s, want leader "" and a zxid of at least %d`, open.Data, before)
+		t.Errorf(`without a leader, the open message is %s, want leader "" and a zxid of at least %d`, open.Data, before)
 	}
 	if first := f.Messages()[0]; first.Event != "state" || parseMessage(t, first.Message).Path != "/n" {
 		t.Errorf("the first message without a leader is %+v, want the state of /n", first)
@@ -133,7 +133,7 @@ func TestAStreamResumesOnAMemberThatInstalledASnapshot(t *testing.T) {
 	truth := readTruth(t, c, ch.end(), c.Zxid())
 	ch.verify(truth)
 	if opened := checkStream(t, truth, f, pathFilter(t, true, true, false, "/app")); opened < 2 {
-		t.Error("the stream was never resumed")
+		t.Error("the stream was opened fewer than two times, want it to resume after the member's restart")
 	}
 }
 

@@ -138,7 +138,7 @@ func TestStreamsAndSessionsWhileMembersAreKilledAndFrozen(t *testing.T) {
 	ch.verify(truth)
 	for _, f := range followers {
 		if opened := checkStream(t, truth, f, streams[f.Target]); opened < 2 {
-			t.Errorf("%s was never resumed", f.Target)
+			t.Errorf("the stream %s was never resumed, want the faults to force a reconnection", f.Target)
 		}
 	}
 	byClient.verify(truth)

@@ -55,7 +55,7 @@ func TestAMemberSyncsItsFilesBeforeItAcknowledgesOrVotes(t *testing.T) {
 			t.Fatal("a write was acknowledged although only one member of three had synced it")
 		}
 		if status := followers[0].Exit(endTime); status != exitStorage {
-			t.Errorf("the exit status is %d, want %d", status, exitStorage)
+			t.Errorf("the follower with failing syncs exited with status %d, want %d", status, exitStorage)
 		}
 	})
 	t.Run("vote", func(t *testing.T) {
