@@ -10,10 +10,14 @@ import (
 	"holt/tests/tier"
 )
 
-// serveHTML serves one HTML page with holt's Content Security Policy.
+// serveHTML serves one HTML page with holt's Content Security Policy. It refuses any method but GET with 405.
 func serveHTML(t *testing.T, body string) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			w.WriteHeader(http.StatusMethodNotAllowed)
+			return
+		}
 		if r.URL.Path == "/worker.js" {
 			w.Header().Set("Content-Type", "text/javascript")
 			fmt.Fprint(w, `onconnect = e => { setTimeout(() => e.ports[0].postMessage("up")); throw new Error("in the worker") }`)
@@ -49,7 +53,7 @@ func (l *failureRecorder) end() string {
 }
 
 // Console errors and warnings, uncaught exceptions, Content Security Policy violations and unexpected dialogs fail the
-// test that opened the page. A page without them does not.
+// test that opened the page. A page without them does not, even if the server refuses one of its requests.
 func TestFaultsOfAPageFailItsTest(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, script, failures string }{
@@ -62,7 +66,7 @@ func TestFaultsOfAPageFailItsTest(t *testing.T) {
 		{"a worker", `new SharedWorker(trustedTypes.createPolicy("w", {createScriptURL: s => s}).createScriptURL("/worker.js")).port.onmessage = () => up()`, "Error: in the worker"},
 		{"a dialog", `setTimeout(() => alert("hello"))`, "unexpected dialog: alert hello"},
 		{"nothing", ``, ""},
-		{"a refusal", `fetch("/", {method: "PUT"})`, ""},
+		{"a refusal", `fetch("/", {method: "PUT"}).then(r => r.status === 405 && setTimeout(() => up(), 50))`, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := &failureRecorder{TB: t}
