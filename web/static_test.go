@@ -131,6 +131,8 @@ var references = map[string][]*regexp.Regexp{
 // apiURLs lists the API URLs that the UI may link to. They are relative, because a proxy may serve holt below a path.
 var apiURLs = []string{"../openapi.yaml", "../v1/"}
 
+// Every file that the UI's HTML, CSS or JavaScript refers to is embedded, no embedded text file is unused, and
+// JavaScript imports are relative.
 func TestEveryReferencedFileExistsAndEveryFileIsReferenced(t *testing.T) {
 	files := sources(t)
 	used := map[string]bool{"index.html": true}

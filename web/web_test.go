@@ -58,6 +58,8 @@ func TestEveryFileIsServedWithItsContentTypeAndSecurityHeaders(t *testing.T) {
 	}
 }
 
+// A matching If-None-Match gets 304 without a body, and any other gets 200, both with the ETag, Cache-Control and
+// Content-Security-Policy headers. Two files have different ETags. HEAD gets 200 without a body.
 func TestMatchingETagsAndHEADRequestsGetNoBody(t *testing.T) {
 	p := newPages(t, Config{})
 	res, _, _ := get(p, "GET", "", "")
@@ -76,13 +78,14 @@ func TestMatchingETagsAndHEADRequestsGetNoBody(t *testing.T) {
 		}
 	}
 	if other, _, _ := get(p, "GET", "config.json", ""); other.Header.Get("Etag") == etag {
-		t.Error("two files share an ETag")
+		t.Error("index.html and config.json have the same ETag, want different ones")
 	}
 	if res, body, ok := get(p, "HEAD", "", ""); !ok || body != "" || res.Header.Get("Content-Length") == "0" || res.StatusCode != 200 {
 		t.Errorf("HEAD = %d with body %q and headers %v, want 200 with a length and no body", res.StatusCode, body, res.Header)
 	}
 }
 
+// A file is sent with gzip only if Accept-Encoding allows it. Each encoding has its own ETag, which can be revalidated.
 func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 	p := newPages(t, Config{})
 	source := sources(t)["main.js"]
@@ -118,11 +121,12 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 		}
 	}
 	if etags[true] == etags[false] {
-		t.Error("the two encodings share an ETag")
+		t.Error("main.js has the same ETag with and without gzip, want different ones")
 	}
 }
 
-// The UI may send requests only to the members. A membership change invalidates the cached policy.
+// connect-src in the Content-Security-Policy lists the members' origins in sorted order, and omits invalid ones. After
+// a member leaves, the page's old ETag no longer matches, so that browsers get the new policy.
 func TestTheContentSecurityPolicyListsTheMembers(t *testing.T) {
 	members := []string{"http://b:7070", "http://a:7070/", "", "http://evil; script-src *", "ftp://c", "http://d/path", "http://[::1]:1"}
 	p := newPages(t, Config{Members: func() []string { return members }})

@@ -60,7 +60,9 @@ func hostileNames() map[string]string {
 	return names
 }
 
-// Any name is shown as text with invisible characters escaped, and its znode can be opened, read and deleted.
+// Znode names with markup, shell syntax or invisible characters are shown as text in the tree and the Events view, with
+// the invisible characters escaped. Each znode can be opened, read and deleted, and the curl command escapes a name. No
+// script in a name, a value or the banner runs.
 func TestHostileNames(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_UI_BANNER": "red:" + attack})
@@ -169,7 +171,8 @@ func TestHostileData(t *testing.T) {
 	}
 }
 
-// A line of 1 MiB is shown in parts and can be edited.
+// A value that is a single line of 1 MiB is shown in parts after the user confirms loading it, and can be edited and
+// saved.
 func TestALongLine(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

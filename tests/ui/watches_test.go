@@ -9,7 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The Watches view lists all watches, or those on one path. A one-time watch disappears from the list after it fires.
+// The Watches view lists all watches, or those on one absolute path, with the matching curl command and a link to their
+// session. A one-time watch that has fired is no longer listed after a refresh.
 func TestTheWatchesViewListsWatches(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -50,7 +51,8 @@ func TestTheWatchesViewListsWatches(t *testing.T) {
 	p.Gone("link", "/app/one")
 }
 
-// Streams, such as that of holt watch, are listed while they are open.
+// The Watches view lists an open HTTP watch stream, such as that of holt watch. A recursive stream is counted for a
+// path below its own, until the stream is closed.
 func TestOpenStreamsAreListed(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

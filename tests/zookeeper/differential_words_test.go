@@ -66,7 +66,9 @@ func addrsByMode(addrs ...string) map[string]string {
 	return byMode
 }
 
-// The responses to all four-letter words have the same lines and fields as ZooKeeper's, in each mode.
+// On a standalone server, a leader and a follower, the responses to four-letter words match those of a real ZooKeeper.
+// Reports such as srvr have the same lines apart from their values, mntr has ZooKeeper's main gauges, and short
+// responses such as that to ruok are identical.
 func TestFourLetterWordsMatchZooKeeper(t *testing.T) {
 	tier.Long(t)
 	const allWords = "zookeeper.4lw.commands.whitelist=*"
@@ -103,13 +105,13 @@ func compareWords(t *testing.T, zooKeeper, member string) {
 	want, got := zktest.Word(zooKeeper, "mntr"), zktest.Word(member, "mntr")
 	for _, name := range gaugesOf(want) {
 		if !slices.Contains(gaugesOf(got), name) {
-			t.Errorf("mntr lacks %s", name)
+			t.Errorf("holt's response to mntr lacks ZooKeeper's gauge %s", name)
 		}
 	}
 	for _, name := range []string{"server_state", "peer_state", "znode_count", "watch_count", "ephemerals_count", "quorum_size", "synced_followers"} {
 		line := regexp.MustCompile(`(?m)^zk_` + name + `\t.*`)
 		if line.FindString(got) != line.FindString(want) {
-			t.Errorf("mntr: got %q, want %q", line.FindString(got), line.FindString(want))
+			t.Errorf("holt's response to mntr has the line %q, want ZooKeeper's %q", line.FindString(got), line.FindString(want))
 		}
 	}
 	for _, word := range []string{"ruok", "isro", "wchs", "gtmk", "stmk\x00\x00\x00\x00\x00\x00\x00\x07", "hash", "kill", "srst", "crst"} {

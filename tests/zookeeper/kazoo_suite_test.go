@@ -50,7 +50,7 @@ func testKazooSuite(t *testing.T, c *zktest.Cluster) {
 	})
 	summary := regexp.MustCompile(`(\d+) passed.*`).FindStringSubmatch(pytest.Log.String())
 	if status := pytest.Exit(zktest.Patience); status != 0 || summary == nil {
-		t.Fatalf("pytest exited with status %d", status)
+		t.Fatalf("pytest exited with status %d, want 0 and a summary of the passed tests", status)
 	}
 	t.Log(summary[0])
 	if passed, _ := strconv.Atoi(summary[1]); passed < minKazooTests {

@@ -54,7 +54,8 @@ func (c *comparison) compareLarge(client int, what string, requests ...rawReques
 	}
 }
 
-// Requests that nearly fill the limit get the same responses, by default and with jute.maxbuffer raised as Pinot does.
+// Values, multis and setWatches requests close to the size limit get the same responses from holt as from a real
+// ZooKeeper, with the default limit and with jute.maxbuffer raised as Apache Pinot does.
 func TestLargeRequestsMatchZooKeeper(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -120,8 +121,8 @@ func compareLargeRequests(c *comparison, limit int) {
 	c.compareLarge(1, "the state after the session", sync, rawRequest{op: opGetChildren2, path: "/t"})
 }
 
-// Hive holds one lock for each partition in a single session. Its end deletes all of them at once, and the other clients
-// keep their sessions, their connections and their watches.
+// Closing a session with 200,000 ephemeral znodes deletes them on every member. Meanwhile, the writes of other clients
+// succeed, and their watches report the deletion. Apache Hive has such sessions, with one lock for each partition.
 func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 	tier.Long(t)
 	const partitions, each = 200_000, 2000

@@ -43,6 +43,8 @@ func awaitReady(program *zktest.Program) {
 	program.Await("all clients hold or wait", func() bool { return program.Printed("ready\n") })
 }
 
+// The HTTP API lists kazoo's lock, election, read-write lock and semaphore, and go-zookeeper's lock, each with its
+// kind, holders and waiters.
 func TestTheLocksOfKazooAndGoZooKeeperAreListed(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -57,6 +59,8 @@ func TestTheLocksOfKazooAndGoZooKeeperAreListed(t *testing.T) {
 	checkLockList(t, c, nil, "/go", "/go/lock lock [a] []")
 }
 
+// The HTTP API lists Curator's leader latch, leader selector, mutex, read-write lock and semaphore, each with its kind
+// and with the holders and waiters that Curator itself reports.
 func TestTheLocksOfCuratorAreListed(t *testing.T) {
 	tier.Long(t)
 	c := zktest.Start(t, bin, 1, nil)

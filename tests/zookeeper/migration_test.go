@@ -21,8 +21,9 @@ func runImport(t *testing.T, c *zktest.Cluster, flags ...string) (output string,
 	return string(out), err == nil
 }
 
-// A ZooKeeper client sees the same data, versions and times after an import with --preserve, from every kind of source.
-// An anonymous import of a protected znode fails and suggests --zookeeper-user.
+// After an import with --preserve from a live ZooKeeper, a transaction log or a snapshot, a ZooKeeper client sees the
+// same data, versions and times, with zxids in a later epoch. A dry run reports the number of znodes to create. An
+// anonymous import of a protected znode fails and suggests --zookeeper-user.
 func TestImportPreservesWhatClientsSee(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -92,7 +93,8 @@ func viewZnodes(t *testing.T, conn *zk.Conn) map[string]znodeView {
 	return views
 }
 
-// A znode that HTTP clients stored under /zookeeper stays theirs, although ZooKeeper clients see the system znodes there.
+// If an HTTP client writes /zookeeper/config, it reads its own data back. A ZooKeeper client sees the empty system
+// znode at that path instead, cannot delete it, and finds /zookeeper listed only once.
 func TestZooKeeperZnodeStaysUsableOverHTTP(t *testing.T) {
 	t.Parallel()
 	c := zktest.Start(t, bin, 1, nil)

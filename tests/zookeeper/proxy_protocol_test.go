@@ -52,7 +52,7 @@ func TestBothPortsSeeTheClientBehindALoadBalancer(t *testing.T) {
 	_, _, err = conn.Get("/mine")
 	check(t, err)
 	if cons := zktest.Word(zktest.Addr(member), "cons"); !strings.Contains(cons, " /192.0.2.1:50000[1]") || !strings.Contains(cons, ",to=120000,") {
-		t.Errorf("cons does not show the client's address and the capped timeout:\n%s", cons)
+		t.Errorf("cons responded with:\n%s\nwant the client address 192.0.2.1:50000 and the capped timeout to=120000", cons)
 	}
 
 	host := strings.TrimPrefix(member.URL, "http://")

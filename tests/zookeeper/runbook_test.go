@@ -148,8 +148,9 @@ func (r *runbook) startMembers() *zktest.Cluster {
 	return c
 }
 
-// The runbook takes a tree from three ZooKeeper servers to three members and back. Random sequences run on both, and every
-// field of every stat survives each switch.
+// The commands in docs/from-zookeeper.md move a randomly written tree from three ZooKeeper servers to three holt
+// members, and back after further writes. Data, ACLs and stats survive each switch, and a lock's holder keeps its
+// session on holt. Back on ZooKeeper, a quota is intact and sequential names continue.
 func TestRunbookRoundTrip(t *testing.T) {
 	tier.Long(t)
 	q := ensemble.NewQuorum(t, 3, "zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider").Start()
@@ -247,7 +248,7 @@ func TestARunbookStepStopsWhenOneServerFails(t *testing.T) {
 	checkFailingSteps(t, "bash")
 }
 
-// As in bash, a step of the migration runbook stops with an error when one of its commands fails.
+// In zsh, a step of the migration in docs/from-zookeeper.md stops with an error when an ssh or holt command fails.
 func TestARunbookStepStopsInZsh(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "zsh")

@@ -10,7 +10,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// Entries of the scheme sasl pass unchanged through every kind of import, and back to ZooKeeper.
+// ACL entries with the scheme sasl are unchanged after an import from a live ZooKeeper or from its files, also with
+// --preserve or --exact, and after an export back to ZooKeeper.
 func TestMigrationsKeepSASLEntries(t *testing.T) {
 	tier.Long(t)
 	entries := []zk.ACL{

@@ -149,7 +149,7 @@ func TestAHandshakeAbandonedAtAPausedMemberDisplacesNoConnection(t *testing.T) {
 	check(t, c.connect(healthy))
 	paused.Signal(syscall.SIGCONT)
 
-	zktest.AwaitServing(t, paused) // The abandoned connection was accepted before those of these words.
+	zktest.AwaitServing(t, paused) // The member accepts the abandoned connection before those of this check.
 	harness.Eventually(t, zktest.Patience, "the member has dealt with the handshake", func() bool {
 		return paused.Metric("holt_zookeeper_connections") == 0
 	})

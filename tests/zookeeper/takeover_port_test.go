@@ -11,9 +11,11 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// An exact import is refused while another process holds a member's ZooKeeper port, even if the command never connects
-// to that member. If the member is down, the import succeeds with a warning. The member then finds its port in use, and
-// leaves it closed until the next import, even after a restart with the port free.
+// holt import --exact is refused while another process holds a member's ZooKeeper port, even if the command never
+// connects to that member. If the member is down, the import succeeds with a warning. The member then finds its port in
+// use, and leaves it closed until the next import, even after a restart with the port free. The test also checks that a
+// dry run warns of a low session timeout limit and of a policy, and that anonymous callers cannot read the members'
+// port settings.
 func TestAnImportChecksEveryMemberAndNeverTakesAPortLater(t *testing.T) {
 	t.Parallel()
 	c := zktest.New(t, bin, bin.NewCluster(t, 3, harness.Env{"HOLT_ZOOKEEPER_AWAIT_IMPORT": "true", "HOLT_SUPER": rootDigest}))
@@ -28,7 +30,7 @@ func TestAnImportChecksEveryMemberAndNeverTakesAPortLater(t *testing.T) {
 		return err == nil && status.ClusterVersion >= 9
 	})
 	if _, err := c.Client(0).ZooKeeperPorts(t.Context()); err == nil {
-		t.Error("an anonymous caller may read the settings of the members")
+		t.Error("ZooKeeperPorts() succeeded for an anonymous caller, want an error")
 	}
 	cli := newSuperuserCLI(t)
 	cli.env = append(cli.env, "HOLT_ENDPOINTS="+c.Members[0].URL)
@@ -40,7 +42,7 @@ func TestAnImportChecksEveryMemberAndNeverTakesAPortLater(t *testing.T) {
 	requireText(t, importFiles(0, "--dry-run"), fmt.Sprintf("member %s allows only timeouts", last.Name), `the policy on "/"`)
 	requireText(t, importFiles(7), zktest.Addr(last), "in use by another process")
 	if children := cli.run(0, "ls", "/"); children != "" {
-		t.Fatalf("the refused import created %q", children)
+		t.Fatalf("the refused import created %q, want no znodes", children)
 	}
 
 	last.Kill()
@@ -50,14 +52,14 @@ func TestAnImportChecksEveryMemberAndNeverTakesAPortLater(t *testing.T) {
 		const refusal = "cannot open the ZooKeeper port"
 		before := strings.Count(last.Log.String(), refusal)
 		last.Start()
-		harness.Eventually(t, zktest.Patience, "the member leaves the port alone", func() bool { return strings.Count(last.Log.String(), refusal) > before })
+		harness.Eventually(t, zktest.Patience, "the member logs that it cannot open the port", func() bool { return strings.Count(last.Log.String(), refusal) > before })
 	}
 	startAndAwaitRefusal()
 	check(t, server.Close())
 	last.Kill()
 	startAndAwaitRefusal()
 	if response := zktest.Word(zktest.Addr(last), "ruok"); response == "imok" {
-		t.Fatal("the member serves the stale import")
+		t.Fatal("after a restart with its port free, the member responds to ruok, want the port closed until the next import")
 	}
 	importFiles(0, "--replace")
 	zktest.AwaitServing(t, last)

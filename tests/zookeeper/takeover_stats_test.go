@@ -18,9 +18,10 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// After random sequences on ZooKeeper, every znode reads the same on holt, and every client resumes its session and its
-// watches without an event. The sequences run side by side, so that ZooKeeper's frequent snapshots are fuzzy. The long
-// version has three servers, and an election between two rounds of sequences.
+// After random requests on ZooKeeper and holt import --exact, every znode has the same data, children, ACL and stat on
+// holt, and containers, TTLs and quotas are kept. Every client resumes its session and its watches without an event,
+// and closing an imported session deletes its ephemeral znodes. The requests run concurrently, so that ZooKeeper's
+// frequent snapshots are fuzzy. The long tier has three servers, and an election between two rounds of requests.
 func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -159,7 +160,7 @@ func readWholeTree(t *testing.T, c *rawClient) map[string][3]result {
 		check(t, err)
 		frames = frames[len(frames)-3:] // Events may come first.
 		if frames[0].code != codeOK {
-			t.Fatalf("reading %s failed with %d", name, frames[0].code)
+			t.Fatalf("getData of %s returned the code %d, want 0", name, frames[0].code)
 		}
 		tree[name] = [3]result{frames[0].result, frames[1].result, frames[2].result}
 		for _, child := range frames[1].list {

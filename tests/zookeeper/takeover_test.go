@@ -53,7 +53,7 @@ func (x *takeover) switchOver() {
 	for _, s := range x.servers {
 		s.Kill()
 		if response := zktest.Word(s.Addr, "ruok"); response != "" {
-			x.t.Errorf("a client reached holt before the import, and got %q", response)
+			x.t.Errorf("before the import, holt responded to ruok with %q, want no response", response)
 		}
 	}
 	x.t.Log(x.runImport())
@@ -134,7 +134,7 @@ func TestSolrContinuesAfterATakeover(t *testing.T) {
 	second.awaitResponse(collections+"CREATE&name=films&numShards=1&replicationFactor=2", "", "success")
 	t.Logf("Solr indexed a document and created a collection within %v of the switch", time.Since(switched))
 	if after := x.childOwners("/solr/live_nodes"); len(after) != 2 || !maps.Equal(after, before) {
-		t.Errorf("the live nodes have the sessions %v, want %v", after, before)
+		t.Errorf("after the takeover, the live nodes have the sessions %v, want two nodes with the earlier sessions %v", after, before)
 	}
 }
 

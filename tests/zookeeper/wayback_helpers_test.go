@@ -199,7 +199,7 @@ func requireHealthyLogs(t *testing.T, q *ensemble.Quorum, version string) {
 		}
 		for _, complaint := range []string{"Digests are not matching", "digest mismatch", "problem reading snap file"} {
 			if strings.Contains(log, complaint) {
-				t.Errorf("%s logged %q", s.Addr, complaint)
+				t.Errorf("the ZooKeeper server %s logged %q, want no complaint about its data", s.Addr, complaint)
 			}
 		}
 	}

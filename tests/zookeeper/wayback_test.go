@@ -155,7 +155,7 @@ func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
 		t.Errorf("the next lock entry is %q (%v), want number 1", name, err)
 	}
 	if _, err := conn.Set("/large", []byte(large[:1<<20]), 0); err != nil { // The client library cannot send much more.
-		t.Errorf("writing more than the default jute.maxbuffer: %v", err)
+		t.Errorf("Set(/large) with more than the default jute.maxbuffer = %v, want success", err)
 	}
 
 	for at, want := range map[string]string{
@@ -238,7 +238,8 @@ func TestExportedACLsGuardZooKeeper(t *testing.T) {
 	}
 }
 
-// A server that still has its old files takes the export from the other two, so deleted znodes do not come back.
+// If an export is installed on only two of three ZooKeeper servers, the third discards its old tree and takes the
+// exported one from the other two.
 func TestExportReplacesTheTreeOfAServerWithOldFiles(t *testing.T) {
 	tier.Long(t)
 	q := ensemble.NewQuorum(t, 3).Start()
@@ -260,8 +261,9 @@ func TestAnExportToZooKeeperWarnsIfTheClusterRequiresALogin(t *testing.T) {
 	requireText(t, cli.run(0, "export", "--to-zookeeper", t.TempDir()), "WARNING: this cluster requires a login")
 }
 
-// holt diff compares a cluster or a backup with a zk:// address. It reports each kind of difference, and fails on an
-// unreadable or missing znode.
+// holt diff compares a cluster or a backup with a live ZooKeeper at a zk:// address. It reports added and removed
+// znodes and differences in data, ACLs, modes, counters and stats. It exits with status 2 if a znode is unreadable or
+// the compared path does not exist.
 func TestDiffWithARunningZooKeeper(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
