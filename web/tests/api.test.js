@@ -44,7 +44,8 @@ test("a write has an unknown outcome unless a response proves that no attempt wa
     ["outcome_unknown", networkError, () => new Response("no", { status: 403 })],
   ]) {
     server(t, ...responses)
-    await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { body: "x" }), (err) => err.code === code || assert.fail(`${err.code}, not ${code}`))
+    await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { body: "x" }),
+      (err) => err.code === code || assert.fail(`the write failed with ${err.code}, want ${code}`))
     t.mock.restoreAll()
   }
 })
@@ -57,6 +58,7 @@ test("a write that is aborted in flight has an unknown outcome", async (t) => {
   await assert.rejects(write, { code: "outcome_unknown" })
 })
 
+// The error of the read names the proxy's HTTP status, whether that is 200, 404 or 502.
 test("a response without Holt-Zxid comes from a proxy, so the server counts as unreachable", async (t) => {
   const statuses = []
   for (const [status, code] of [[200, "unreachable"], [404, "unreachable"], [502, "unreachable"]]) {

@@ -3,11 +3,11 @@ import assert from "node:assert/strict"
 import { labelledTimes, lines, timeTicks, valueTicks } from "../static/cluster/chart.js"
 import { chartData } from "../static/cluster/load-charts.js"
 
-test("a line spans the chart, with 0 at the bottom", () => {
+test("a chart's line spans its full width, with 0 at the bottom and the maximum at the top", () => {
   assert.deepEqual(lines([0, 5, 10], 10), ["0,1000 500,500 1000,0"])
 })
 
-test("a gap breaks the line, and a lone value is a dot", () => {
+test("a missing sample breaks a chart's line, and a lone value is drawn as a dot", () => {
   assert.deepEqual(lines([1, 1, null, 2, null], 2), ["0,500 250,500", "750,0 750,0"])
   assert.deepEqual(lines([null, null], 1), [])
 })
@@ -22,11 +22,12 @@ test("the value axis has a few round steps that cover the maximum", () => {
   }
 })
 
-test("the time axis has the round times within the chart", () => {
+test("a chart's time axis has ticks at the round times within its range", () => {
   assert.deepEqual(timeTicks(1, 540000), [180000, 360000, 540000])
 })
 
-test("a time at the right edge has no label, which would make a phone scroll sideways", () => {
+// A label at the edge would make a phone scroll sideways.
+test("a time tick at a chart's right edge has no label, but one a little further inside has", () => {
   assert.deepEqual(labelledTimes(10000, 895000), [180000, 360000, 540000, 720000])
   assert.deepEqual(labelledTimes(100000, 895000), [180000, 360000, 540000, 720000, 900000])
 })
@@ -34,7 +35,7 @@ test("a time at the right edge has no label, which would make a phone scroll sid
 const traffic = (requests) => ({ requests, errors: [], p50_ms: [], p99_ms: [] })
 const samples = (...members) => ({ end: "1970-01-01T00:01:00Z", interval_ms: 5000, members })
 
-test("each member has a colour, and each of its protocols a line", () => {
+test("a load chart has one colour for each member, with a solid HTTP line and a dashed ZooKeeper line", () => {
   const data = chartData(samples({ id: "a", http: traffic([1, 2, 3]), zookeeper: traffic([4, 5, 6]), transactions: [0, 0, 0] },
     { id: "b", http: traffic([7, null, null]), transactions: [0, null, null] }), "requests")
   assert.deepEqual(data.lines.map((l) => [l.name, l.colour, !!l.dashed, l.values[0]]), [["a HTTP", 0, false, 1], ["b HTTP", 1, false, 7], ["a ZooKeeper", 0, true, 4]])

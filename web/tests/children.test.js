@@ -73,6 +73,7 @@ test("the table of descendants previews only small values, and does not download
   assert.doesNotMatch(s.downloaded, /one|é/)
 })
 
+// In the table of the root's descendants, the directories start folded. Unfolding one loads the current values in it.
 test("the root starts folded, and folded values are not downloaded", async (t) => {
   const s = serve(t, "/", { "/app/db/password": "secret", "/app/mode": "fast" })
   assert.deepEqual(await s.update(), ["/app="])
@@ -86,6 +87,7 @@ test("the root starts folded, and folded values are not downloaded", async (t) =
   assert.equal((await s.update()).at(-1), "/app/mode=slow")
 })
 
+// The test counts the bytes that the table of descendants downloads to catch up with these three writes in a directory.
 test("a change, a create and a delete download about as many bytes beside 900 znodes as beside 20", async (t) => {
   const costs = []
   for (const n of [20, 900]) {
@@ -146,7 +148,7 @@ test("the download of a large subtree is abandoned at the first line that reveal
   }
 })
 
-test("a nested queue stays folded while its items come and go", async (t) => {
+test("in the table of descendants, a queue stays folded as its items change, until it is unfolded", async (t) => {
   const s = serve(t, "/d", { "/d/jobs": "", "/d/tasks/task-0000000007": "x", "/d/z": "1" })
   const rows = ["/d/jobs=", "/d/tasks=", "/d/z=1"]
   assert.deepEqual(await s.update(), rows)
@@ -176,6 +178,7 @@ test("numeric names are sorted by value (2 before 10), but as text if the childr
   assert.deepEqual((await s.update()).slice(0, 3), ["/d/0=", "/d/1=", "/d/10="])
 })
 
+// ephemeralSummary says "At least" if some children are unread, and is empty if any child is known to be persistent.
 test("a summary counts only the children that are known to be ephemeral", () => {
   const child = (path, owner) => [path, { path, stat: { ephemeral_owner: owner } }]
   const summary = (children, more = 0) => ephemeralSummary({ children: new Map(children), more })

@@ -87,6 +87,7 @@ test("several differences are copied in one transaction and undone in one", asyn
   assert.deepEqual(w.data(), original)
 })
 
+// After the comparison, the cluster is wiped and refilled, so the target has the same version but another mtime.
 test("a copy does not overwrite a znode whose version repeats after a wipe", async (t) => {
   const w = await setUpComparison(t, sample)
   w.set("/b/changed", { data: "reseeded", stat: { mtime: 2 } })
@@ -94,7 +95,7 @@ test("a copy does not overwrite a znode whose version repeats after a wipe", asy
   assert.equal(w.data()["/b/changed"], "reseeded")
 })
 
-test("a copy is not undone after a wipe", async (t) => {
+test("Undo of a copy writes nothing if the cluster has been wiped since the copy", async (t) => {
   const w = await setUpComparison(t, sample)
   await w.copy("b", "/changed")
   w.app.api.epoch++

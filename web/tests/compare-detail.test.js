@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { dataDiff } from "../static/compare/compare-detail.js"
 import { page } from "./fake-app.js"
 
-test("the data of a znode that exists on only one side is shown", async (t) => {
+test("dataDiff marks each line of a znode that exists on only one side with that side's sign", async (t) => {
   page(t)
   const [, view] = await dataDiff([{ data: "one\ntwo", encoding: "utf8" }], "+")
   assert.equal(view.textContent, "+ one+ two")

@@ -61,6 +61,7 @@ test("precedes orders paths as an export does", () => {
   for (const [i, a] of names.entries()) for (const [j, b] of names.entries()) assert.equal(precedes(a, b), i < j, `${a} before ${b}`)
 })
 
+// Options exclude ephemeral znodes from the comparison, and include sequence counters.
 test("a comparison of two subtrees lists and counts each kind of difference", async () => {
   const c = await compare(sample(), "/a", "/b")
   assert.deepEqual(diffLines(c), ["~ /data (data)", "- /e", "- /gone", "- /gone/below", "- /gone-too", "~ /kind (mode)", "+ /new", "+ /new/1", "+ /new/2", "~ /time (ttl)", "~ /who (acl)"])

@@ -80,7 +80,7 @@ test("the note that a curl command is too long appears outside the command block
   assert.match(element.textContent, /too long to show/)
 })
 
-test("a command in a session stops with the error if the session cannot be opened", async (t) => {
+test("curlInSession prints curl's error and skips its command if the session cannot be opened", async (t) => {
   const server = createServer((_, response) => response.writeHead(401).end("{}")).listen(0, "127.0.0.1")
   t.after(() => server.close())
   await once(server, "listening")

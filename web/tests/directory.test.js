@@ -4,7 +4,7 @@ import { PAGE } from "../static/connection/directory.js"
 import { settle } from "./fake-streams.js"
 import { hold, name, setUp } from "./fake-tree.js"
 
-test("a deleted directory has the status gone until it is recreated", async (t) => {
+test("a deleted directory has the status 'gone', and is 'ready' again once it is recreated", async (t) => {
   const { tree, live, store, notifications, pass } = setUp(t, 2)
   store.open("/d")
   await pass()
@@ -23,7 +23,7 @@ test("a deleted directory has the status gone until it is recreated", async (t) 
   assert.deepEqual([d.status, d.count, d.rowAt(0)?.name], ["ready", 1, "new"])
 })
 
-test("opening a missing directory gives it the status gone", async (t) => {
+test("opening a missing directory gives it the status 'gone'", async (t) => {
   const { store, pass } = setUp(t, -1)
   store.open("/d")
   await pass()
@@ -42,6 +42,7 @@ test("a directory that is created while a no_node response is in flight becomes 
   assert.equal(notifications.filter((x) => x === "status /d").length, 1, "the status must change only once, from loading to ready")
 })
 
+// The read is that of a directory's first page, while the server is unreachable.
 test("a failed read sets the status failed, and is retried with pauses until it succeeds", async (t) => {
   const { tree, store, notifications, pass } = setUp(t, 3)
   tree.failing = true
@@ -128,6 +129,7 @@ test("a directory of several pages can be sorted by name in descending order", a
   assert.equal(store.directory("/d").indexOf(name(449)), 0)
 })
 
+// The directory can afterwards be sorted by creation and by name again.
 test("sorting by size reads all rows in one request, and keeps them sorted as they change", async (t) => {
   const { tree, live, store, notifications, names, pass } = setUp(t, 450)
   for (let i = 0; i < 450; i++) tree.set(`/d/${name(i)}`, (i * 7) % 450)

@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { fill, h, patch } from "../static/widgets/dom.js"
 import { page } from "./fake-app.js"
 
-test("a control that patch keeps has only its latest attributes and listeners", (t) => {
+test("patch reuses a matching link, and replaces its old attributes and listeners with the new ones", (t) => {
   const { body } = page(t, () => {})
   const calls = []
   patch(body, h("p", null, "old", h("a", { href: "1", title: "old", onclick: () => calls.push("old"), onkeydown: () => calls.push("key") }, "Next")))

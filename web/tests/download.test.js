@@ -28,7 +28,7 @@ async function start(t) {
   return { body, saved, outcome }
 }
 
-test("a download continues for as long as data arrives", async (t) => {
+test("a download that takes 20 minutes is saved completely if data arrives every minute", async (t) => {
   const { body, saved, outcome } = await start(t)
   for (let i = 0; i < 20; i++) {
     body.enqueue(new Uint8Array(10))

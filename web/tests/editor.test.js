@@ -21,6 +21,7 @@ async function startEditing(t, server, saved = () => {}) {
   return { ...p, e, closed, notice: () => e.notice.textContent, title: () => e.title.textContent }
 }
 
+// After "Take theirs", the editor loads the newest version. After "Merge", it reports a new conflict with that version.
 test("a change that arrives while the conflict dialog is open is shown after the decision", async (t) => {
   for (const decision of ["Take theirs", "Merge"]) {
     await t.test(decision, async (t) => {
@@ -80,6 +81,7 @@ test("a late no_node response does not make a recreated znode appear deleted", a
   }
 })
 
+// The editor's Compare request returns version 1 after version 2 has arrived. "Take theirs" must load version 2.
 test("a late response with an older version does not hide a newer one", async (t) => {
   const { held, open } = gate()
   let reread = () => {}
@@ -191,6 +193,7 @@ test("two clicks on Create it again send only one write", async (t) => {
   assert.deepEqual([p.closed, p.shownMessages], [["closed"], ["Saved: version 0."]])
 })
 
+// The comparison is the read that the editor's Compare button starts after a conflicting write.
 test("a comparison that finishes after the editor was stopped shows neither a dialog nor an error", async (t) => {
   for (const [what, late] of [["a success", () => znodeResponse("two", 1, 2)], ["a refusal", () => errorResponse(2, 429, "throttled")]]) {
     await t.test(what, async (t) => {

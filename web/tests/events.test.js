@@ -12,7 +12,7 @@ function stream(api = withPolicies({})) {
 }
 const event = (/** @type {string} */ path, type = "NodeCreated") => ({ type, path })
 
-test("the log records only the events at and below the followed path, in order", () => {
+test("the event log records only events at and below the followed path, in order, until it is stopped", () => {
   const live = stream()
   const log = new EventLog(live)
   live.emit({ kind: "events", zxid: 1, events: [event("/app/early")] })
@@ -28,7 +28,7 @@ test("the log records only the events at and below the followed path, in order",
   assert.equal(log.lines.length, 3, `the number of lines after following has stopped is ${log.lines.length}, want 3`)
 })
 
-test("filters select events, but never hide the notes about a reset or a new path", () => {
+test("the event log filters by type and path, but always shows its notes about a reset or a new path", () => {
   const live = stream()
   const log = new EventLog(live)
   log.follow("/a")
@@ -44,12 +44,13 @@ test("filters select events, but never hide the notes about a reset or a new pat
   assert.deepEqual(log.select("", "tw").filter((l) => !l.note).map((l) => l.path), ["/a/two"])
 })
 
-test("a full log drops its oldest lines and counts them", () => {
+test("a full event log drops its oldest lines and counts them, and clear resets both", () => {
   const live = stream()
   const log = new EventLog(live)
   log.follow("/")
   for (let i = 0; i < 2 * LOG_MAX; i++) live.emit({ kind: "events", zxid: i, events: [event("/" + i)] })
-  assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2, "a full log must keep more than half of LOG_MAX lines, and at most LOG_MAX")
+  assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2,
+    `the full log has ${log.lines.length} lines, want more than ${LOG_MAX / 2} and at most ${LOG_MAX}`)
   assert.equal(log.dropped + log.lines.length, 2 * LOG_MAX,
     `the sum of dropped and kept lines is ${log.dropped + log.lines.length}, want ${2 * LOG_MAX}`)
   assert.equal(log.lines.at(-1)?.n, 2 * LOG_MAX)
@@ -58,7 +59,7 @@ test("a full log drops its oldest lines and counts them", () => {
     `the sum of dropped and kept lines after clear is ${log.dropped + log.lines.length}, want 0`)
 })
 
-test("an export has one JSON object on each line", () => {
+test("an export of the event log has one JSON object on each line", () => {
   const out = ndjson([{ n: 1, seen: 0, zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { n: 2, seen: 1, zxid: 3, note: "lost" }])
   assert.deepEqual(out.trimEnd().split("\n").map((l) => JSON.parse(l)), [
     { seen: "1970-01-01T00:00:00.000Z", zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
@@ -108,7 +109,7 @@ test("live events do not wait for the history, and a change that both report is 
   assert.deepEqual(paths(), ["/app/oldest", "/app/old", "note", "/app/both", "/app/new"])
 })
 
-test("the history that one user requested is not shown to the next", async () => {
+test("the event log discards a history response that arrives after the login has changed", async () => {
   const { live, respond, paths } = await followWithHistory()
   live.api.get = async () => ({ access: { may: "" } })
   live.emit({ kind: "reset", zxid: 9, reason: "login" })

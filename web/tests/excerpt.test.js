@@ -14,6 +14,7 @@ function bracketed(text, other) {
 
 const marks = (view) => view.all().filter((e) => e.tag === "mark").map((e) => e.textContent)
 
+// A text from which words were only removed has nothing to mark.
 test("an excerpt marks the changed words, unless the texts are equal or entirely different", () => {
   for (const [text, other, want] of [
     ["port 5432 open", "port 5433 open", "port [5432] open"],

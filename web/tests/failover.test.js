@@ -70,6 +70,7 @@ async function openTabs(t, names, { hidden = false } = {}) {
   }
 }
 
+// The readiness probes that look for another member do not include the user's login.
 test("the stream and hidden tabs fail over each time their member stops", async (t) => {
   const { time, faults, probes, fail, summary } = await openTabs(t, ["a", "a"], { hidden: true })
   fail("a", "stopped")

@@ -30,7 +30,7 @@ function expectedRows(childrenOf, open, dir = "/", level = 2) {
 }
 const listed = (flat) => Array.from({ length: flat.length }, (_, i) => flat.at(i)).map((x) => [x.key, x.level, x.pos])
 
-test("the rows match a naive model after random expanding and collapsing", () => {
+test("FlatTree's rows match a naive model after random expanding and collapsing", () => {
   let seed = 7
   const random = (n) => (seed = (seed * 1103515245 + 12345) & 0x7fffffff) % n
   for (let round = 0; round < 200; round++) {

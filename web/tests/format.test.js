@@ -7,7 +7,7 @@ test("byte sizes use binary units and whole bytes", () => {
   assert.deepEqual([1, 12.6, 1023, 1536, 1010 * 2 ** 20, 3 * 2 ** 40].map(size), ["1 byte", "13 bytes", "1,023 bytes", "1.5 KiB", "1,010 MiB", "3 TiB"])
 })
 
-test("the part of a lock entry's name that is never elided tells readers from writers", () => {
+test("lockEntrySuffix returns a lock entry's kind and number, and nothing for another sequential name", () => {
   const names = ["_c_1f-__READ__0000000001", "3f__rlock__0000000002", "s1-lock-0000000003", "order-0000000004"]
   assert.deepEqual(names.map(lockEntrySuffix), ["READ__0000000001", "rlock__0000000002", "lock-0000000003", ""])
 })

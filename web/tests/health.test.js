@@ -6,7 +6,7 @@ import { assess, degradation, faultTolerance } from "../static/connection/health
 // c a voter that is catching up, f a voter with a full disk, and s a sick voter.
 const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: !"ou".includes(c), reachable: !"xu".includes(c), ready: "vos".includes(c), disk_full: c === "f", unhealthy: c === "s" ? "disk_stalled" : undefined }))
 
-test("the fault tolerance counts only voters", () => {
+test("faultTolerance says how many more voters can fail, and ignores observers", () => {
   for (const [letters, want] of [
     ["v", "The cluster cannot tolerate any failure."],
     ["vv", "The cluster cannot tolerate any failure."],
@@ -21,7 +21,7 @@ test("the fault tolerance counts only voters", () => {
   ]) assert.equal(faultTolerance(members(letters)), want, letters)
 })
 
-test("a degraded cluster names the affected members", () => {
+test("degradation names the unhealthy members and the risk to quorum, and is empty if all are healthy", () => {
   for (const [letters, hasLeader, want] of [
     ["v", true, ""],
     ["vvvo", true, ""],
@@ -33,7 +33,7 @@ test("a degraded cluster names the affected members", () => {
   ]) assert.equal(degradation(members(letters), hasLeader), want, letters)
 })
 
-test("the header has the severity of the worst finding, and mentions each problem once", () => {
+test("the page header's health summary has the worst severity, and mentions each problem once", () => {
   const finding = (severity, check, summary) => ({ severity, check, summary })
   const note = finding("info", "backups", "no member takes scheduled backups"), dead = finding("warning", "member_unreachable", "m3 does not respond")
   const full = finding("critical", "size_limit", "the state is full"), slow = finding("warning", "slow_disk", "m1 has a slow disk")
@@ -53,7 +53,7 @@ test("the header has the severity of the worst finding, and mentions each proble
   ]) assert.deepEqual(assess({ leader, members: members(letters) }, findings), { degraded, severity })
 })
 
-test("a member whose voters belong to another cluster reports that, instead of unreachable voters", () => {
+test("degradation reports that members belong to different clusters, instead of unreachable voters", () => {
   for (const [unhealthy, want] of [
     ["other_cluster", "m1 serves no clients, because a quorum of its voters belongs to another cluster."],
     ["second_cluster", "m1 serves no clients, because it has formed a second cluster."],

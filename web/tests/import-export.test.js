@@ -52,7 +52,7 @@ test("an import replaces nothing if its preview could not be read", async (t) =>
   assert.match(p.text(), /No preview is available/)
 })
 
-test("the preview shows the file that was chosen last, even if an earlier one loads later", async (t) => {
+test("the import preview shows the last chosen file, even if an earlier one loads later", async (t) => {
   const p = page(t, () => errorResponse(5, 404, "no_node"))
   const { held, open } = gate()
   importDialog(p.app, "/at")
@@ -64,7 +64,7 @@ test("the preview shows the file that was chosen last, even if an earlier one lo
   assert.doesNotMatch(p.text(), /\/first/)
 })
 
-test("the late preview of one file does not replace the errors of the next", async (t) => {
+test("in the import dialog, one file's late preview does not hide the next file's errors", async (t) => {
   const { held, open } = gate()
   const p = page(t, () => held)
   await openImport(p, line("/one"))

@@ -32,7 +32,7 @@ test("jsonErrors rejects the same texts as JSON.parse, and formatting keeps the 
       }
     }
   }
-  assert.ok(bad > 500, "too few random texts were invalid, want more than 500")
+  assert.ok(bad > 500, `${bad} of the edited texts were invalid, want more than 500`)
 })
 
 test("JSON errors report their line and column", () => {
@@ -52,7 +52,7 @@ test("a duplicate key is reported only within one object", () => {
   assert.match(found[0].message, /twice/)
 })
 
-test("formatting keeps numbers, escapes and duplicate keys as they are written", () => {
+test("jsonFormat keeps numbers, escapes and duplicate keys as they are written", () => {
   assert.equal(jsonFormat('{"n":123456789012345678901234567890.10,"n":1E400,"s":"\\u0041\\/","e":[],"o":{ }}'),
     '{\n  "n": 123456789012345678901234567890.10,\n  "n": 1E400,\n  "s": "\\u0041\\/",\n  "e": [],\n  "o": {}\n}')
 })
@@ -97,13 +97,13 @@ test("the button that shows more array elements stays in the document after a cl
   assert.match(body.textContent, /1000: 0$/)
 })
 
-test("empty arrays and objects are shown as values", (t) => {
+test("the JSON viewer shows empty arrays and objects as [] and {}", (t) => {
   page(t, () => {})
   assert.match(jsonView().show('{"a": [], "b": {\n}, "c": [[ ]]}').textContent, /"a": \[\]"b": \{\}"c": 0: \[\]/)
   assert.equal(jsonView().show("{}").textContent, "{}")
 })
 
-test("the preview of a folded value omits its line breaks and indentation", (t) => {
+test("the preview of a folded JSON value omits its line breaks and indentation", (t) => {
   const p = page(t, () => {})
   p.body.append(jsonView().show('{\n  "a": "x  y"\n}'))
   p.click("object")

@@ -8,6 +8,7 @@ import { cluster, settle, Streams } from "./fake-streams.js"
 
 const changed = (path) => ({ type: "NodeDataChanged", path })
 
+// The result is recursive if any subscription is. Without subscriptions, it contains only the root.
 test("union lists each path once, and takes paths from the subscriptions in turn", () => {
   assert.deepEqual(union([{ paths: ["/a", "/b", "/c"] }, { paths: ["/d", "/a"] }]), { paths: ["/a", "/d", "/b", "/c"], recursive: false })
   assert.deepEqual(union([{ paths: ["/a"] }, { paths: ["/"], recursive: true }]), { paths: ["/a", "/"], recursive: true })
@@ -57,6 +58,7 @@ function setUp(t, pages = 1) {
   return { server, hub, tabs, ...tabs[0] }
 }
 
+// The tab receives only events for those paths, which advance its zxid. Unsubscribing removes paths from the stream.
 test("a tab watches the paths of all its subscriptions from the last zxid that it saw", async (t) => {
   const { server, api, live, delivered, stateNames } = setUp(t)
   api.observeZxid(40)
@@ -123,7 +125,8 @@ test("a tab that joins an open stream continues from the stream's position", asy
   assert.match(server.urls.at(-1), /path=\/b&since=40$/)
 })
 
-test("a recursive subscription receives a change deep below its path, and a plain one a child's creation but not its change", async (t) => {
+// A subscription that is not recursive still receives the creation of a direct child.
+test("only a recursive subscription receives data changes below its path", async (t) => {
   const { server, live, delivered } = setUp(t, 1)
   live.subscribe("store", { paths: ["/d", "/log/x"], since: 0 })
   live.subscribe("log", { paths: ["/log"], recursive: true, since: 0 })
@@ -216,7 +219,7 @@ test("a tab gets a reset when a stream or a poll reports another lineage (the id
   assert.equal(api.zxid, 4)
 })
 
-test("the state reflects a broken stream, an outage, a missing leader and a rejected login", async (t) => {
+test("a tab's state reflects a broken stream, an outage, a missing leader and a rejected login", async (t) => {
   const { server, api, live, stateNames } = setUp(t)
   server.respond = () => Promise.reject(new Error("down"))
   live.subscribe("x", { paths: ["/a"] })
@@ -248,7 +251,7 @@ test("the state reflects a broken stream, an outage, a missing leader and a reje
   assert.deepEqual(stateNames, ["connecting", "live", "resuming", "offline", "resuming", "live", "no_leader", "live", "no_leader", "signed_out", "no_leader"])
 })
 
-test("an unreachable server makes the state resuming, and the next response reopens the stream", async (t) => {
+test("a tab is 'resuming' after a network error, and reopens its stream on the next response", async (t) => {
   const { server, api, live } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
@@ -351,7 +354,7 @@ test("a tab that is too far behind gets a reset, which does not affect the other
   assert.match(server.urls.at(-1), /since=50000$/)
 })
 
-test("the state is partial while there are more paths than a stream accepts", async (t) => {
+test("a tab's state is partial while it subscribes to more paths than a stream accepts", async (t) => {
   const { server, live } = setUp(t)
   live.subscribe("x", { paths: Array.from({ length: 600 }, (_, i) => `/${i}`) })
   await server.advance(200)

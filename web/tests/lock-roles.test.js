@@ -5,6 +5,8 @@ import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 const entry = (lock, n) => `${lock}/s1-lock-${String(n).padStart(10, "0")}`
 
+// An entry that the response omits is waiting if the truncated queue already lists a waiter, and unknown otherwise. An
+// entry of an unreadable lock is unknown, and a sequential znode that is not a lock entry has no role.
 test("a lock entry is reported as held only if the lock's queue says so", async (t) => {
   const queue = (lock, holders, waiting, places) => serverResponse(5, { holders: holders.map((n) => ({ path: entry(lock, n) })), waiting: waiting.map((n) => ({ path: entry(lock, n) })), places })
   const { app } = page(t, (_, { pathname }) => ({
@@ -33,6 +35,8 @@ test("the entries of Curator and kazoo are recognised, and their readers hold a 
   assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "held", "held", "waiting", "waiting", "waiting", "waiting", "waiting"])
 })
 
+// Granted leases and the head of an ordinary mutex are reported as held. A lease is unknown if the semaphore's queue is
+// unreadable.
 test("a client that waits for a semaphore of Curator or kazoo does not hold it", async (t) => {
   const at = (path, owner, fencing_token) => ({ path, owner, fencing_token })
   const granted = at("/pool/leases/_c_1-lease-0000000000", "s1", 3), pending = at("/pool/leases/_c_2-lease-0000000001", "s2", 6)
@@ -52,7 +56,7 @@ test("a client that waits for a semaphore of Curator or kazoo does not hold it",
   for (const [{ path }, role] of want) assert.equal((await lockRoles(app.api, [path]))(path), role, path)
 })
 
-test("only the first candidate of an election holds it", async (t) => {
+test("lockRoles reports an election's first candidate as held, and the others as waiting", async (t) => {
   const paths = ["/election/1f-n_0000000000", "/election/2f-n_0000000001", "/election/candidate-0000000002", "/services/login_0000000003"]
   const [first, ...rest] = paths.slice(0, 3).map((path) => ({ path }))
   const { app } = page(t, () => serverResponse(5, { holders: [first], waiting: rest, places: 3 }))

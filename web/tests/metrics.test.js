@@ -33,7 +33,7 @@ test("sum adds up the samples with exactly the given name", () => {
   assert.equal(sum(s, "none"), 0)
 })
 
-test("a response without samples counts as an unreachable server, and not as zeros", async () => {
+test("a /metrics response without samples counts as an unreachable server, and not as zeros", async () => {
   const app = (text) => ({ api: { url: (path) => path, request: async () => ({ text: async () => text }) } })
   await assert.rejects(metrics(app("<!doctype html><title>Sign in</title>")), (err) => err.code === "unreachable")
   assert.equal((await metrics(app("holt_zxid 7\n")))[0].value, 7)

@@ -30,7 +30,7 @@ test("a running move ignores later changes of the target field", async (t) => {
   assert.deepEqual([writes, p.shownMessages, p.navigations], [["/v1/txn", "/v1/tree/b"], ["/a was moved to /b."], ["#/tree/b"]])
 })
 
-test("a move below a missing parent offers to create it", async (t) => {
+test("a move to a path with a missing parent offers 'Create with parents', which completes it", async (t) => {
   const p = page(t, (method, url, { body }) => {
     if (method === "GET") return url.pathname === "/v1/limits" ? serverResponse(5, limits) : tree(url, [line("/a")])
     return JSON.parse(body).ops[0].parents ? serverResponse(6, { results: [] }) : errorResponse(5, 404, "no_node")

@@ -4,6 +4,7 @@ import { toggleNotify } from "../static/shell/notify.js"
 import { Clock } from "./fake-clock.js"
 import { page } from "./fake-app.js"
 
+// toggleNotify turns notifications about one znode on and off. Many changes in quick succession produce only two.
 test("a burst notifies of its first and last change, and changes before enabling or after disabling are ignored", (t) => {
   const clock = new Clock(t)
   const p = page(t, () => {})

@@ -24,6 +24,7 @@ test("messages wait until a tab acknowledges its previous batch, and are then de
   assert.deepEqual(lists, [all, [change(4)]])
 })
 
+// The Outbox queues messages for a busy tab, and overflows when more than MAX_QUEUED events are waiting.
 test("an overflow replaces the queued events with a reset, but keeps the leader and the state of the stream", () => {
   const { box, lists } = busyTab()
   for (const m of [{ link: "retry" }, { name: "open", data: { zxid: 1, leader: "b" } }, { link: "open" }, { lost: true }, change(2, MAX_QUEUED), change(3)]) box.post(m)
@@ -31,7 +32,7 @@ test("an overflow replaces the queued events with a reset, but keeps the leader 
   assert.deepEqual(lists, [[{ name: "reset", data: { zxid: 2, leader: "b", reason: "lagged" } }, { link: "open" }, { lost: true }, change(3)]])
 })
 
-test("an overflow keeps the reason of a queued reset after a restore", () => {
+test("when a tab's outbox overflows, a queued reset keeps its reason 'restored'", () => {
   const { box, lists } = busyTab()
   box.post({ name: "reset", data: { zxid: 0, reason: "restored" } })
   for (let zxid = 1; zxid <= 3 * MAX_QUEUED; zxid++) box.post(change(zxid))

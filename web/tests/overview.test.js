@@ -29,6 +29,8 @@ test("removalEffect describes the new quorum, or the reason why a member cannot 
   assert.equal(removalEffect({ leader: "m1", members: members("v") }, "m2").possible, false)
 })
 
+// actionFor offers a leadership transfer for a healthy voter that is not the leader, and a repair for an unreachable
+// member.
 test("only a superuser has actions, and only a healthy voter can become the leader", () => {
   const actions = (cluster) => members("vvxou").map((m) => actionFor(cluster, m))
   assert.deepEqual(actions({ leader: "m1", may_administer: true }), ["", "transfer", "repair", "", "repair"])

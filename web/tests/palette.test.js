@@ -16,7 +16,7 @@ async function typeText(clock, p, text) {
   await settle()
 }
 
-test("a suggestion leads to its own path while newer suggestions are loading", async (t) => {
+test("clicking a search suggestion opens its own path, even while newer ones are loading", async (t) => {
   const clock = new Clock(t)
   const { held } = gate()
   const p = page(t, (_, url) => (url.searchParams.get("prefix") === "app" ? held : children("app", "apple")))

@@ -2,6 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { ancestors, base, escape, extractPath, isBelow, join, parent, pathError, sortNaturally, visible, visiblePath } from "../static/connection/path.js"
 
+// Each valid path also survives being escaped for a URL and decoded again.
 test("pathError rejects invalid paths and accepts similar valid ones", () => {
   for (const [refused, accepted] of [
     ["", "/"], ["a", "/a"], ["/a/", "/a"], ["//a", "/a"], ["/a//b", "/a/b"], ["/.", "/.a"], ["/a/./b", "/a/.../b"], ["/a/..", "/a/..b"], ["/a\0b", "/a b"], ["/\x1f", "/ "],
@@ -41,7 +42,7 @@ test("extractPath finds a path in quotes, log lines, JSON and URLs", () => {
   ]) assert.equal(extractPath(text), path, text)
 })
 
-test("names that differ only in spaces look different", () => {
+test("visiblePath marks leading, trailing, repeated and unusual spaces, so that names look different", () => {
   const names = ["mode", "mode ", " mode", "mode  ", "mode␣", "a b", "a  b", "a\u00a0b", "/a /b"]
   assert.deepEqual(names.map(visiblePath), ["mode", "mode␣", "␣mode", "mode␣␣", "mode‹U+2423›", "a b", "a␣␣b", "a‹U+00A0›b", "/a␣/b"])
 })

@@ -4,7 +4,7 @@ import { isBelow } from "../static/connection/path.js"
 import { policyChangeWarning } from "../static/tree/actions/policy-change.js"
 import { page, serverResponse } from "./fake-app.js"
 
-test("a copy is flagged if any of its znodes would be under a different policy", async (t) => {
+test("policyChangeWarning warns if a copy puts any znode under a different access policy", async (t) => {
   const policies = ["/pay", "/pay/a/secret", "/pay/c/open"]
   const { app } = page(t, (_, url) => {
     if (url.pathname !== "/v1/whoami") return serverResponse(5, { policies: policies.filter((p) => isBelow(p, url.pathname.slice("/v1/policies".length))).map((path) => ({ path })) })

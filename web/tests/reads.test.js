@@ -17,7 +17,7 @@ test("readEach runs MAX_READS reads at a time, and returns the results in order"
   assert.deepEqual([most, results], [MAX_READS, rows])
 })
 
-test("a failure stops further reads, and is reported after the running ones", async () => {
+test("after a failed read, readEach starts no more, and rejects once the running ones finish", async () => {
   let finished = 0
   await assert.rejects(readEach(rows, async (row) => {
     if (row === 0) throw new Error("broken")

@@ -19,6 +19,8 @@ test("recent paths and bookmarks belong to a user, however that user signs in", 
   assert.deepEqual([recent(app), bookmarks(app)], [["/seen"], ["/marked"]])
 })
 
+// An earlier release stored one list of bookmarks for all users. Anonymous users see it until a signed-in user takes it
+// over.
 test("the bookmarks of an earlier release pass to the first signed-in user", () => {
   const app = newApp()
   app.settings.set("bookmarks", '["/old"]')

@@ -36,7 +36,7 @@ async function startSearch(t, respond, text) {
   return { p, input, requested }
 }
 
-test("matches are listed as they arrive, and at the limit the search continues in names only", async (t) => {
+test("a search lists matches as they arrive, and at its limit continues in names only", async (t) => {
   let more = () => {}
   const { p, requested } = await startSearch(t, (url) => {
     if (url.searchParams.get("in") === "name") return serverResponse(5, '{"path":"/app/x/db","in":"name"}\n' + end(1))

@@ -3,6 +3,7 @@ import assert from "node:assert/strict"
 import { settle } from "./fake-streams.js"
 import { hold, name, setUp } from "./fake-tree.js"
 
+// The store subscribes to the directory from the zxid of its first read, until the directory is closed.
 test("a directory opens with its first page, and loads other pages when their rows are accessed", async (t) => {
   const { tree, store, notifications, pass, live } = setUp(t, 450)
   store.open("/d")
@@ -105,7 +106,7 @@ test("many changed rows are read as one page, and repeated changes at a limited 
   assert.equal(store.directory("/d").rowAt(0).stat.version, 21)
 })
 
-test("a create or a delete shifts the other rows, and reads only the visible page", async (t) => {
+test("creating or deleting a child shifts the other rows, and reads only the visible page", async (t) => {
   const { tree, live, store, notifications, names, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
@@ -122,7 +123,7 @@ test("a create or a delete shifts the other rows, and reads only the visible pag
   assert.deepEqual(names(0, 3), ["n00000", "n00000x", "n00001"])
   assert.equal(d.rowAt(2), one)
   assert.equal(one.flash, 0)
-  assert.ok(d.rowAt(1).flash > 0, "row 1 is not highlighted after the change")
+  assert.ok(d.rowAt(1).flash > 0, "the newly created row is not highlighted")
   assert.equal(d.count, 451, `the number of children after the create is ${d.count}, want 451`)
   assert.equal(d.rowAt(450), undefined, "the page that is not visible must be discarded")
   live.emit(tree.remove("/d/n00000"))
@@ -135,7 +136,7 @@ test("a create or a delete shifts the other rows, and reads only the visible pag
   assert.equal(d.rowAt(449).name, name(449))
 })
 
-test("an event that arrives during a read causes another read", async (t) => {
+test("changes that are reported while a directory's first page is loading appear in its rows", async (t) => {
   const { tree, live, store, pass } = setUp(t, 5)
   const release = hold(tree)
   store.open("/d")
@@ -176,13 +177,13 @@ test("a page that reveals a new child causes the other pages to be read again", 
   await pass()
   const d = store.directory("/d")
   store.setVisible(["/d/n00000"])
-  tree.create("/d/n00000x") // its event is late
+  tree.create("/d/n00000x") // Its event has not arrived yet.
   d.rowAt(449)
   await pass()
   assert.deepEqual([d.count, d.rowAt(1).name, d.rowAt(450).name], [451, "n00000x", name(449)])
 })
 
-test("a late response does not restore an older count or older rows", async (t) => {
+test("a late page of a directory does not restore an older child count or older rows", async (t) => {
   const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
@@ -270,7 +271,7 @@ test("a row that becomes visible is watched from the zxid of its read, or read a
   tree.set("/d/n00110")
   tree.requested.length = 0
   store.setVisible(["/d/n00110", "/elsewhere"])
-  assert.equal(live.subscriptions.at(-1).since, 5000, "the stream may advance between the read and the subscription")
+  assert.equal(live.subscriptions.at(-1).since, 5000, "the row must be watched from the zxid of its new read, 5000")
   await pass()
   assert.deepEqual(tree.requested, ["/d?prefix=n00110&limit=1&include=stat"])
   assert.equal(store.directory("/d").rowAt(110).stat.version, 1)
@@ -282,7 +283,8 @@ test("after a directory is refreshed, a row that becomes visible is watched from
   await pass()
   store.refresh("/d")
   store.setVisible(["/d/n00001"])
-  assert.equal(live.subscriptions.at(-1).since, tree.zxid, "before the stream opens")
+  assert.equal(live.subscriptions.at(-1).since, tree.zxid,
+    "before the stream opens, the row must be watched from the current zxid")
   live.state.zxid = tree.zxid
   store.setVisible(["/d/n00002"])
   assert.equal(live.subscriptions.at(-1).since, tree.zxid)

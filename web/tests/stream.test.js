@@ -28,11 +28,11 @@ test("the parser yields the same messages wherever the chunks are split", () => 
   assert.deepEqual(parse(...Array.from(all, (b) => Uint8Array.of(b))), want, "byte by byte")
 })
 
-test("an unfinished message is not delivered", () => {
+test("the event stream parser does not deliver a message that lacks its final blank line", () => {
   assert.deepEqual(parse(bytes("data: x\n")).delivered, [])
 })
 
-test("an oversized message is truncated and marked, and the next one is intact", () => {
+test("the event stream parser truncates and marks an oversized message, and the next one is intact", () => {
   const long = bytes("x".repeat(300_000))
   const { delivered } = parse(bytes("id: 7\ndata: "), long, long, long, long, bytes("\n\nid: 8\ndata: y\n\n"))
   assert.deepEqual(delivered.map((m) => [m.id, m.cut, m.data.length > 1 << 20]), [["7", true, false], ["8", false, false]])
@@ -87,9 +87,10 @@ test("the delay before reconnecting grows with each failure, up to about five se
     waits.push(ms)
   }
   assert.ok(waits[0] <= 350 && waits[3] >= 1400 && waits[8] >= 3700 && waits[8] <= 6300, `the delays are ${waits} ms, want the first <= 350, the fourth >= 1400 and the ninth from 3700 to 6300`)
-  assert.ok(linkStates.every((l) => l === "retry"), "a failing stream reported a state other than retry")
+  assert.ok(linkStates.every((l) => l === "retry"), `the failing stream reported ${linkStates}, want only retry`)
 })
 
+// The delay is the stream's backoff before it reconnects. A connection is replaced when the stream follows new paths.
 test("a successful connection resets the delay, and the failure of a replaced connection causes no retry", async (t) => {
   const { server, s } = setUp(t)
   s.follow(["/"], false, 0)

@@ -137,10 +137,14 @@ test("parseLines accepts znodes with only a path and data, in breadth-first orde
   assert.deepEqual(parseLines(JSON.stringify(paths.map((path) => ({ path, data: "" })))), { trees: [paths.map((path) => line(path))], errors: [] })
 })
 
-test("isExport distinguishes exports from documents", () => {
+test("isExport tells a tree export from an ordinary JSON or YAML file, by its content or .ndjson name", () => {
   const line = '{"path":"/a","data":""}'
-  for (const text of [line, `\n${line}\r\nbroken`, `[\n${line}]`, `[${line},]`, '{"path":"/a","stat":{}}']) assert.ok(isExport("tree.json", text), text)
-  for (const text of ["path: /a", '{"path":"/a"}', '{"path":"/a","data":"","port":1}', '{\n"a": 1}', "[1]", "null"]) assert.ok(!isExport("app.json", text), text)
+  for (const text of [line, `\n${line}\r\nbroken`, `[\n${line}]`, `[${line},]`, '{"path":"/a","stat":{}}']) {
+    assert.ok(isExport("tree.json", text), `isExport = false for ${text}, want true`)
+  }
+  for (const text of ["path: /a", '{"path":"/a"}', '{"path":"/a","data":"","port":1}', '{\n"a": 1}', "[1]", "null"]) {
+    assert.ok(!isExport("app.json", text), `isExport = true for ${text}, want false`)
+  }
   assert.ok(isExport("tree.ndjson", "broken"), "a file named .ndjson was not treated as an export")
 })
 

@@ -97,7 +97,7 @@ test("the hunks of a merge add up to all three texts, and their kinds match thei
       if (c.kind === "conflict") conflicts++
     }
   }
-  assert.ok(conflicts > 100, "the random merges had too few conflicts, want more than 100")
+  assert.ok(conflicts > 100, `the random merges had ${conflicts} conflicts, want more than 100`)
 })
 
 test("a merge has no conflict if only one side changed, or both made the same changes", () => {

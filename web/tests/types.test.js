@@ -29,7 +29,7 @@ test("planEdit returns a value's type before and after an edit, and the type tha
   assert.deepEqual(planEdit({ data: "auto" }, "5", true), { from: "string", to: "string", record: "string" })
 })
 
-test("values of different types look different", (t) => {
+test("the preview distinguishes the number 1234, null and an empty mapping from similar strings", (t) => {
   page(t, () => {})
   const values = [["1234", "number"], ["1234", "string"], ["", "null"], ["null", "string"], ["", "mapping"], ["", "string"], ["word", "string"]]
   assert.deepEqual(values.map((v) => preview(znode(...v)).textContent), ["1234", '"1234"', "null", '"null"', "{}", "empty string", "word"])

@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { valueSummary } from "../static/tree/actions/value-change.js"
 import { page } from "./fake-app.js"
 
-test("an added or deleted empty string is shown, unless it is a directory", (t) => {
+test("valueSummary shows an added or deleted empty string, unless the znode is a directory", (t) => {
   page(t, () => {})
   const empty = { data: "", type: "string" }
   assert.match(valueSummary(undefined, empty).textContent, /empty string/)

@@ -15,11 +15,12 @@ test("detect recognizes the kind of data from its beginning", () => {
   assert.equal(detect(gzipSync("x")).kind, "gzip")
 })
 
-test("the decoded text keeps a byte order mark and CR LF", () => {
+test("the text that detect decodes keeps a byte order mark and CR LF", () => {
   assert.equal(detect(bytes("\ufeffé\r\n")).text, "\ufeffé\r\n")
 })
 
-test("a text with errors cannot be formatted, unless they are only duplicate keys", () => {
+// Plain text is neither checked nor formatted, and blank JSON has no errors.
+test("check offers no formatting for invalid JSON or XML, unless the only errors are duplicate keys", () => {
   assert.equal(check("json", "{bad").format, undefined)
   assert.equal(check("xml", "<a>").format, undefined)
   assert.equal(check("json", '{"a":1,"a":2}').format?.('{"a":1,"a":2}'), '{\n  "a": 1,\n  "a": 2\n}')
@@ -27,7 +28,7 @@ test("a text with errors cannot be formatted, unless they are only duplicate key
   assert.equal(check("json", " ").found.length, 0)
 })
 
-test("the checkers do not take quadratic time on 8 MiB of pathological input", () => {
+test("the JSON, XML and YAML checkers do not take quadratic time on 8 MiB of pathological input", () => {
   /** Returns the CPU time in ms that it takes to check a text and detect its kind. */
   const cpuTime = (text) => {
     const began = process.cpuUsage()
@@ -44,6 +45,7 @@ test("the checkers do not take quadratic time on 8 MiB of pathological input", (
   }
 })
 
+// Intact gzip data is edited as its decompressed text.
 test("gzip data is decompressed up to a limit, and truncated gzip data is edited as binary", async () => {
   const gzipped = new Uint8Array(gzipSync(Buffer.alloc(1 << 20, 97)))
   assert.equal((await decompress(gzipped)).bytes.length, 1 << 20)

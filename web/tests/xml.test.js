@@ -23,7 +23,7 @@ test("XML errors report their line and column", () => {
   }
 })
 
-test("formatting indents elements and leaves text as it is", () => {
+test("xmlFormat indents elements, keeps text and xml:space='preserve' content, and is idempotent", () => {
   assert.equal(xmlFormat("<?xml version='1.0'?><a><b x='1'><c/></b> <d>one <e>two</e> three</d><f></f><!-- g --></a>"),
     "<?xml version='1.0'?>\n<a>\n  <b x='1'>\n    <c/>\n  </b>\n  <d>one <e>two</e> three</d>\n  <f></f>\n  <!-- g -->\n</a>\n")
   assert.equal(xmlFormat("<a xml:space='preserve'> <b/> </a>"), "<a xml:space='preserve'> <b/> </a>\n")

@@ -55,7 +55,7 @@ test("valid YAML has no errors", () => {
   assert.deepEqual(yamlErrors("plain text\nof two lines"), [])
 })
 
-test("common YAML mistakes are reported on their line", () => {
+test("common YAML mistakes are reported, and a mistake within one line has that line's number", () => {
   for (const line of ["port:8080", "port=8080", "password: @home", "cron: */5 * * * *", "hosts: *.example.test", "name: 'it's'", "note: a: b",
     'dir: "C:\\users"', "share: %temp%", "run: `date`", "host: b", "- item", "a: {b: 1]", "a: [1,, 2]", 'a: "x" y', "a: > text", "a: - b"]) {
     assert.equal(yamlErrors(`server:\n  host: a\n  ${line}\n  tls: true\n`)[0]?.line, 3, line)
@@ -66,22 +66,22 @@ test("common YAML mistakes are reported on their line", () => {
   assert.deepEqual(yamlErrors("a: 1\nb:2\nc: 3"), [{ line: 2, column: 1, message: "Expected a colon and a space after the key." }])
 })
 
-test("unknown tags and long numeric keys are valid", () => {
+test("unknown YAML tags are valid, and long numeric keys that differ are not duplicates", () => {
   assert.deepEqual(yamlErrors("a: !Ref b\n12345678901234567890: x\n12345678901234567891: y\n"), [])
 })
 
-test("a byte-order mark is not an error, and formatting keeps it", () => {
+test("a byte-order mark is not an error in YAML, JSON or XML, and formatting JSON keeps it", () => {
   for (const [kind, text] of [["yaml", "a:\n  b: 1\nc: 2\n"], ["yaml", "- a\n- b\n"], ["json", '{"a":1}'], ["xml", '<?xml version="1.0"?><a/>']]) {
     assert.deepEqual(check(kind, "\ufeff" + text, yamlParser).found, [], text)
   }
   assert.equal(check("json", "").format("\ufeff[ ]"), "\ufeff[]")
 })
 
-test("YAML that was not parsed is not called valid", () => {
+test("YAML is not reported as valid if the parser is not loaded or the text is too large", () => {
   assert.equal(check("yaml", "a: 1").validMessage, "")
   assert.match(check("yaml", "a".repeat(MAX_YAML_LENGTH + 1), yamlParser).validMessage, /too large/)
 })
 
-test("the same key in another mapping is not a duplicate", () => {
+test("the same YAML key in another mapping or document is not a duplicate", () => {
   assert.deepEqual(yamlErrors("a:\n  k: 1\nb:\n  k: 2\nc:\n- k: 1\n- k: 2\n---\na: 1\n"), [])
 })
