@@ -114,7 +114,7 @@ func runExample(t *testing.T, dir string) {
 		kill $!; wait`
 	bin := harness.Installed(filepath.Join(dir, "holt"))
 	if status := bin.Shell(t, harness.NewLog(t, "example"), dir, script).Exit(3 * time.Minute); status != 0 {
-		t.Errorf("the script exited with status %d, want 0", status)
+		t.Errorf("the script that starts the example and awaits its first report exited with status %d, want 0", status)
 	}
 }
 
@@ -231,7 +231,7 @@ func checkInstallation(t *testing.T, holt, bash, zsh, fish string) {
 	bin := harness.Installed(holt)
 	m := bin.NewMember(t, "m1").Start().Ready()
 	if _, err := m.Client().Create(t.Context(), "/installed", []byte("yes"), client.Persistent); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write to the installed holt failed: %v, want it to succeed", err)
 	}
 	endpoints := []string{"HOLT_ENDPOINTS=" + m.URL}
 	if data := run(t, endpoints, holt, "get", "/installed"); data != "yes" {

@@ -119,7 +119,7 @@ func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
 		survivor = c.Members[1]
 	}
 	if _, err := survivor.Client().Put(t.Context(), "/without-the-leader", nil, client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write on %s after the leader stopped failed: %v, want it to succeed", survivor.Name, err)
 	}
 	p.Find("treeitem", "without-the-leader")
 	p.See("Degraded: " + leader.Name + " is unreachable.")
@@ -132,7 +132,7 @@ func membersHaveThePublishedURLs(t *testing.T, c *harness.Cluster) {
 	for _, m := range c.Members {
 		status, err := m.Client().Cluster(t.Context())
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Cluster() at the published URL %s failed: %v, want a response from %s", m.URL, err, m.Name)
 		}
 		if status.Name != m.Name || len(status.Members) != len(c.Members) {
 			t.Errorf("%s reaches %s with the members %+v, want %s with %d members", m.URL, status.Name, status.Members, m.Name, len(c.Members))
@@ -246,7 +246,7 @@ func theTLSProfileAcceptsWrites(t *testing.T, _ *harness.Cluster) {
 	text, err := os.ReadFile(file)
 	roots := x509.NewCertPool()
 	if err != nil || !roots.AppendCertsFromPEM(text) {
-		t.Fatalf("the CA file is unreadable or has no certificate (error: %v)", err)
+		t.Fatalf("reading the generated CA file returned %q, %v, want a PEM certificate", text, err)
 	}
 	c, err := client.New(client.Config{Endpoints: []string{"https://localhost:7441", "https://localhost:7442", "https://localhost:7443"}, TLS: &tls.Config{RootCAs: roots}})
 	if err != nil {

@@ -193,7 +193,7 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 		driver.Ask(fmt.Sprint("lock /lock-", i), "held ")
 		held := regexp.MustCompile(`(?m)^held (\d+)`).FindAllStringSubmatch(driver.Log.String(), -1)
 		if token, _ := strconv.ParseUint(held[1][1], 10, 64); token <= lastZxid {
-			t.Errorf("the fencing token %d is not above the old cluster's zxid %d", token, lastZxid)
+			t.Errorf("the fencing token of /lock-%d after the wipe is %d, want more than the old cluster's zxid %d", i, token, lastZxid)
 		}
 	}
 	p.compose("up", "--detach")

@@ -116,7 +116,7 @@ func TestOneDockerRunStartsASingleMemberCluster(t *testing.T) {
 	m := harness.Elsewhere(t, "one", "http://localhost:7090")
 	awaitReady(t, m)
 	if _, err := m.Client().Put(t.Context(), "/kept", []byte("in the volume"), client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write to the single container failed: %v, want it to succeed", err)
 	}
 	status := processStatus(t, pid(t, id))
 	if status["Uid"] != "65532 65532 65532 65532" || status["Gid"] != "65532 65532 65532 65532" {

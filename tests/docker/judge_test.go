@@ -39,7 +39,7 @@ func (s *workload) verify() {
 	}
 	slices.Sort(paths)
 	if twice := len(paths) - len(slices.Compact(slices.Clone(paths))); twice > 0 {
-		s.t.Errorf("%d names were acknowledged twice", twice)
+		s.t.Errorf("%d sequential znode names were acknowledged twice, want each name to be unique", twice)
 	}
 	for _, f := range s.streams {
 		s.verifyStream(f)
@@ -105,7 +105,7 @@ func (s *workload) verifyStream(f *harness.Follower) {
 			s.t.Fatalf("decoding the message %s: %v", m.Data, err)
 		}
 		if m.Event == "reset" {
-			s.t.Errorf("the stream was reset: %s", m.Data)
+			s.t.Errorf("the stream was reset with %s, want it to resume without a reset", m.Data)
 		}
 		if m.Event != "message" {
 			continue

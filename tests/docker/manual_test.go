@@ -80,7 +80,7 @@ func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 			p.write("docker-compose.override.yml", developmentExample(t, heading))
 			p.compose("stop") // The reader has pressed Ctrl-C.
 			if got := p.follow(section); !strings.HasSuffix(got, "green") {
-				t.Errorf("the application printed %q, want the tour's value", got)
+				t.Errorf("the application printed %q, want it to end with the tour's value, green", got)
 			}
 		case "Seed the cluster":
 			p.write("seed.yaml", developmentExample(t, heading))
@@ -111,7 +111,7 @@ func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 			t.Cleanup(func() { own.compose("down", "--volumes") })
 			own.follow(inProject)
 			if got := must(t, "run", "--rm", "--network="+network, "holt", "get", "--endpoints=http://holt:7070", "/app/mode"); got != "strict" {
-				t.Errorf("another container read %q, want the seed's value", got)
+				t.Errorf("another container read %q from /app/mode, want the seed's value, strict", got)
 			}
 		case "Test against it": // The fixtures start their own servers, and tests/clients runs them.
 		default:
@@ -123,7 +123,7 @@ func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 func wantOnlyTheSeed(t *testing.T, m *harness.Member) {
 	t.Helper()
 	if _, _, got := m.Get("/v1/znodes/app/mode"); got != "strict" {
-		t.Errorf("/app/mode on %s = %q, want the seed's value", m.Name, got)
+		t.Errorf("/app/mode on %s = %q, want the seed's value, strict", m.Name, got)
 	}
 	if status := m.Status("/v1/znodes/colour"); status != http.StatusNotFound {
 		t.Errorf("reading the old data on %s returned status %d, want 404", m.Name, status)

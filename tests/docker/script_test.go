@@ -152,7 +152,7 @@ func (s *workload) retry(ctx context.Context, at *int, want int, method, target 
 		}
 		last = fmt.Sprintf("%d %s %v", a.status, a.body, err)
 		if time.Now().After(deadline) {
-			s.t.Errorf("%s %s: no definite response within %v; last %s", method, target, harness.SettleTime, last)
+			s.t.Errorf("%s %s got no definite response within %v; the last status, body and error were %s", method, target, harness.SettleTime, last)
 			return response{}
 		}
 		sleep(ctx, writePause)

@@ -46,10 +46,10 @@ func TestAnEventStreamIsReadAsBrowsersDo(t *testing.T) {
 				}
 			}
 			if !slices.Equal(got, c.want) || !errors.Is(err, io.EOF) || s.LastID != c.lastID {
-				t.Errorf("%s: read %q, %v, last id %q; want %q, EOF, last id %q", name, got, err, s.LastID, c.want, c.lastID)
+				t.Errorf("%s, from a %T: read %q, %v, last id %q; want %q, EOF, last id %q", name, r, got, err, s.LastID, c.want, c.lastID)
 			}
 			if cut := strings.HasPrefix(name, "cut off"); s.InOrder(err) == cut {
-				t.Errorf("%s: InOrder() = %v, want %v", name, cut, !cut)
+				t.Errorf("%s, from a %T: InOrder() = %v, want %v", name, r, cut, !cut)
 			}
 		}
 	}

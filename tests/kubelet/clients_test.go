@@ -79,7 +79,7 @@ func (c *cluster) startWriter() (finish func()) {
 		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 			began := time.Now()
 			if _, err := holt.Create(c.t.Context(), fmt.Sprint("/written/", written), nil, client.Persistent); err != nil {
-				c.t.Errorf("write %d failed: %v", written, err)
+				c.t.Errorf("write %d through the Service failed: %v, want every write to succeed", written, err)
 				return
 			}
 			written, slowest = written+1, max(slowest, time.Since(began))
@@ -110,7 +110,7 @@ func (c *cluster) holdLock() (finish func()) {
 	return func() {
 		writeFile(c.t, stopFile, "", 0o600)
 		if status := kazoo.Exit(stepTime); status != 0 {
-			c.t.Errorf("kazoo exited with status %d, want 0", status)
+			c.t.Errorf("the kazoo client exited with status %d, want 0, which means that it never lost its lock", status)
 		}
 		c.t.Logf("the sessions of kazoo reconnected %d times", strings.Count(log.String(), "SUSPENDED"))
 	}

@@ -25,7 +25,7 @@ func (c *cluster) wantWaiting(names ...string) {
 	time.Sleep(observationTime)
 	for _, name := range names {
 		if p := c.pods[name]; p.passes(p.container().ReadinessProbe) || p.log.Has("bootstrapping") {
-			c.t.Fatalf("%s is ready or has bootstrapped a cluster, want it to keep waiting", name)
+			c.t.Fatalf("%s is ready or has bootstrapped a cluster (bootstrapped: %t), want it to keep waiting", name, p.log.Has("bootstrapping"))
 		}
 	}
 }
@@ -251,6 +251,6 @@ func (c *cluster) runWithClaim(name string, template podTemplate) {
 	p := c.startPod(name, template, c.applied.pods()[name])
 	p.wait(c.t)
 	if !p.cmd.ProcessState.Success() {
-		c.t.Fatalf("%v failed", template.Spec.Containers[0].Args)
+		c.t.Fatalf("holt %v on the volume of %s ended with %v, want success", template.Spec.Containers[0].Args, name, p.cmd.ProcessState)
 	}
 }

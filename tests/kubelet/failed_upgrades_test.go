@@ -74,6 +74,6 @@ func (c *controlPlane) failToScaleDown() {
 	c.awaitRollout(1)
 	c.wantMembers("holt-0", "")
 	if sets := c.list("StatefulSet", statefulSetPath); len(sets) != 1 {
-		c.t.Errorf("there are %d StatefulSets, want 1", len(sets))
+		c.t.Errorf("after the scale-down, the release has %d StatefulSets, want 1", len(sets))
 	}
 }

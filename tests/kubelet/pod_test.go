@@ -251,7 +251,7 @@ func (p *pod) repeat(pr probe, result func(failures int) bool) {
 func (c *cluster) probeLiveness(p *pod) {
 	survives := func(pr probe, failures int) bool {
 		if failures >= pr.FailureThreshold {
-			c.t.Errorf("%s failed the probe of %s %d times", p.name, pr.HTTPGet.Path, failures)
+			c.t.Errorf("%s failed the probe of %s %d times in a row, so the kubelet would restart it", p.name, pr.HTTPGet.Path, failures)
 		}
 		return failures < pr.FailureThreshold
 	}

@@ -2,7 +2,6 @@ package overload
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -93,7 +92,7 @@ func startModestClient(t *testing.T, number int, url string, sessionTimeout time
 		m.check("the session", m.session.Err())
 		poller := testutil.Poller{Timeout: patience, Interval: 10 * time.Millisecond}
 		if !poller.Until(func() bool { return m.streamed.Load() >= m.written.Load() }) {
-			m.check("the stream", errors.New("the last write was not delivered"))
+			m.check("the stream", fmt.Errorf("it delivered the value %d, want the last written value %d", m.streamed.Load(), m.written.Load()))
 		}
 		release()
 	}

@@ -109,17 +109,17 @@ func tryBug(t *testing.T, b bug, s scale, members int) {
 	}
 	stopping.Wait()
 	if !b.unthrottled && !target.Log.Has("client", buggyAddress, "WARN") {
-		t.Error("the log does not name the buggy client")
+		t.Errorf("the log of member %s has no warning that names the buggy client %s", target.Name, buggyAddress)
 	}
 	stopBug()
 
 	endCalm()
 	for _, m := range cluster.Members {
 		if failures := m.Metric("holt_snapshot_failures_total"); failures != 0 {
-			t.Errorf("member %s failed to take %v snapshots", m.Name, failures)
+			t.Errorf("member %s failed to take %v snapshots during the overload, want no failures", m.Name, failures)
 		}
 		if failing := m.Sum("holt_task_failing.*"); failing != 0 {
-			t.Errorf("member %s has %v failing tasks", m.Name, failing)
+			t.Errorf("member %s has %v failing tasks after the overload, want none", m.Name, failing)
 		}
 	}
 	slowest := slices.MaxFunc(modest, func(a, b *modestClient) int { return cmp.Compare(a.slowest.Load(), b.slowest.Load()) }).slowest.Load()
@@ -249,7 +249,7 @@ func TestAnOversizedTransactionIsRejectedWithLittleCPUAndMemory(t *testing.T) {
 	memory, cpu := peak(), m.Metric("process_cpu_seconds_total")
 	res, err := http.Post(m.URL+"/v1/txn", "application/json", strings.NewReader(string(emptyOps())))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("posting the oversized transaction failed: %v, want a 4xx response", err)
 	}
 	discard(res)
 	memory, cpu = peak()-memory, m.Metric("process_cpu_seconds_total")-cpu

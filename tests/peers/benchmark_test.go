@@ -37,7 +37,7 @@ func TestLongSuitesRunOnlyOnRequest(t *testing.T) {
 	for args, want := range map[string][2]bool{"": {true, false}, "-suite tree-write": {false, true}, "-suite default,tree-write": {true, true}} {
 		o, err := parseOptions(strings.Fields(args), io.Discard)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("parseOptions(%q) failed: %v, want success", args, err)
 		}
 		if got := [2]bool{o.hasSuite("programs"), o.hasSuite("tree-write")}; got != want {
 			t.Errorf("%q selects programs and tree-write: %v, want %v", args, got, want)

@@ -36,10 +36,10 @@ func TestALinkDelaysBothDirectionsAndKeepsTheData(t *testing.T) {
 	defer conn.Close()
 	start := time.Now()
 	if _, err := conn.Write(sent); err != nil {
-		t.Fatal(err)
+		t.Fatalf("writing through the link failed: %v, want it to succeed", err)
 	}
 	if got, err := io.ReadAll(conn); err != nil || !bytes.Equal(got, sent) {
-		t.Errorf("the echo has %d bytes and the error %v, want the %d bytes that were sent", len(got), err, len(sent))
+		t.Errorf("the echo has %d bytes (unchanged: %t) and the error %v, want the %d bytes that were sent", len(got), bytes.Equal(got, sent), err, len(sent))
 	}
 	if took := time.Since(start); took < roundTrip {
 		t.Errorf("the echo took %v, want at least %v", took, roundTrip)

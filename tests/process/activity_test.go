@@ -58,7 +58,7 @@ func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 		}
 	}
 	if status := m.Status("/v1/diagnosis/timeline"); status == http.StatusOK {
-		t.Error("an anonymous caller gets the timeline")
+		t.Error("an anonymous request for the timeline returned 200, want a refusal")
 	}
 	for user, password := range map[string]string{"root": "root", "pager": "secret", "searcher": "secret"} {
 		if _, body := sendAsUser(t, m, user, password, "GET", "/v1/cluster?verbose=true", ""); strings.Contains(body, "may_administer") != (user == "root") {

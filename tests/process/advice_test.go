@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -74,7 +75,7 @@ func startAsSystemdDoes(t *testing.T, m *harness.Member) {
 	m.Start()
 	for message := make([]byte, len("READY=1")); string(message) != "READY=1"; {
 		if _, _, err := socket.ReadFrom(message); err != nil {
-			t.Fatal(err)
+			t.Fatalf("waiting for a notification from member %s failed: %v, want READY=1", m.Name, err)
 		}
 	}
 }
@@ -103,7 +104,8 @@ func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.
 		}
 	}
 	if out := o.must("curl -su root:root " + c.Members[0].URL + "/metrics"); !strings.Contains(out, `holt_http_logins_failed_total{why="wrong"} 1`+"\n") {
-		t.Errorf("%s did not try the rejected secret exactly once", rotated.Name)
+		t.Errorf("after %s joined, the failed logins are %q, want exactly one with a wrong secret", rotated.Name,
+			regexp.MustCompile(`(?m)^holt_http_logins_failed_total.*`).FindAllString(out, -1))
 	}
 	delete(rotated.Env, "HOLT_PEER_FORMER_SECRET_FILE")
 	rotated.Restart().AwaitLog("cannot be reached", "secret")

@@ -75,7 +75,7 @@ func (o *operator) list(location string) (backups []listedBackup) {
 	for line := range strings.Lines(o.must("holt snapshot ls --json " + location)) {
 		var b listedBackup
 		if err := json.Unmarshal([]byte(line), &b); err != nil {
-			o.t.Fatal(err)
+			o.t.Fatalf("holt snapshot ls --json printed %q, want a JSON object: %v", line, err)
 		}
 		backups = append(backups, b)
 	}

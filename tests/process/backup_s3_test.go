@@ -110,7 +110,7 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 	token := func() uint64 {
 		n, err := strconv.ParseUint(o.must(`holt lock /job -- sh -c 'echo $HOLT_FENCING_TOKEN'`), 10, 53)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("parsing HOLT_FENCING_TOKEN failed: %v, want a number of at most 53 bits", err)
 		}
 		return n
 	}
@@ -244,7 +244,7 @@ func TestAnUnresponsiveBucketBlocksNoWriteAndCountsAsAFailedBackup(t *testing.T)
 		t.Fatal(err)
 	}
 	if _, err := m.Client().Put(t.Context(), "/a", []byte("x"), client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write during the stalled backup failed: %v, want it to succeed", err)
 	}
 	if err := errors.Join(silent.Close(), pending.Close()); err != nil {
 		t.Fatal(err)

@@ -162,7 +162,7 @@ func TestARunningClusterIsRestored(t *testing.T) {
 		t.Helper()
 		w, err := cl.Put(t.Context(), "/a", []byte(data), client.Any())
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Put(/a, %q) failed: %v, want it to succeed", data, err)
 		}
 		return w
 	}
@@ -218,7 +218,7 @@ func TestARunningClusterIsRestored(t *testing.T) {
 	}
 	for range c.Members {
 		if p := <-polls; p.body != "old" || p.tag == tag {
-			t.Errorf("the long poll returned %+v, want the restored data with a new ETag", p)
+			t.Errorf("the long poll returned %+v, want the restored data \"old\" with an ETag other than %s", p, tag)
 		}
 	}
 	for i, f := range follows {
@@ -227,7 +227,7 @@ func TestARunningClusterIsRestored(t *testing.T) {
 		})
 		renewed, err := c.Members[i].Client().Keepalive(t.Context(), sessions[i].ID)
 		if err != nil || !errors.Is(renewed[0].Err, client.SessionExpired) {
-			t.Errorf("Keepalive() after the restore = %v, %v, want session_expired", renewed, err)
+			t.Errorf("Keepalive() on member %s after the restore = %v, %v, want session_expired", c.Members[i].Name, renewed, err)
 		}
 	}
 	// An old ETag must not let a client overwrite restored data that it has not read.
@@ -474,7 +474,7 @@ func TestAnUnmountedBackupShareIsReported(t *testing.T) {
 		eventually backed_up`
 	shell := bin.Shell(t, harness.NewLog(t, "the script"), t.TempDir(), "PATH="+filepath.Dir(bin.Path)+":$PATH\n"+script)
 	if status := shell.Exit(10 * time.Minute); status != 0 {
-		t.Errorf("the script exited with status %d, want 0", status)
+		t.Errorf("the script that unmounts and remounts the share exited with status %d, want 0; its trace shows the failed step", status)
 	}
 }
 
@@ -524,7 +524,7 @@ func TestAClusterThatAwaitsDataCanBeAdministered(t *testing.T) {
 		t.Errorf("holt doctor does not say that the cluster is awaiting data:\n%s", out)
 	}
 	if status := m.Status("/v1/znodes/"); status != http.StatusServiceUnavailable {
-		t.Errorf("a read has the status %d, want 503", status)
+		t.Errorf("a read before the restore has the status %d, want 503", status)
 	}
 	if files, _ := filepath.Glob(filepath.Join(backups, "holt-*")); files != nil {
 		t.Errorf("the empty tree was backed up as %q", files)

@@ -171,7 +171,7 @@ func TestABrowserHasSixConnectionsToAHost(t *testing.T) {
 	harness.Eventually(t, endTime, "six streams are open", func() bool { return run[int](p, open) == browserConnectionLimit })
 	<-time.After(time.Second) // Give the seventh stream time to open.
 	if n := run[int](p, open); n != browserConnectionLimit {
-		t.Errorf("%d streams are open, want %d", n, browserConnectionLimit)
+		t.Errorf("%d of %d streams are open, want the browser's limit of %d", n, browserConnectionLimit+1, browserConnectionLimit)
 	}
 	run[bool](p, `sources.find(s => s.readyState == 1).close(); true`)
 	harness.Eventually(t, endTime, "the seventh stream is open", func() bool { return run[int](p, open) == browserConnectionLimit })

@@ -49,7 +49,7 @@ func writesInTheFuture(t *testing.T, m *harness.Member) bool {
 	_, header, _ := m.Get("/v1/znodes/tick")
 	mtime, err := strconv.ParseInt(header.Get("Znode-Mtime"), 10, 64)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("member %s returned the headers %v for /tick, want a numeric Znode-Mtime: %v", m.Name, header, err)
 	}
 	return time.Until(time.UnixMilli(mtime)) > clockError/2
 }
@@ -111,6 +111,6 @@ func TestALeaderWithAWrongClockUsesTheMajoritysTime(t *testing.T) {
 	c.Members[2].Start()
 	c.lead(wrong.Ready())
 	if writesInTheFuture(t, wrong) {
-		t.Error("the leader dated a write by its own clock")
+		t.Error("the leader dated a write by its own clock, which is 30 days ahead, want the majority's time")
 	}
 }

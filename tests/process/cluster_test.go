@@ -163,7 +163,7 @@ func TestTheFirstWriteAfterALeaderKillSucceeds(t *testing.T) {
 		leader.Kill()
 		_, err := writes.Create(t.Context(), "/after-", nil, client.PersistentSequential)
 		if err != nil {
-			t.Errorf("the first write on a survivor failed: %v", err)
+			t.Errorf("after leader kill %d, the first write on member %s failed: %v, want it to succeed", i+1, survivor.Name, err)
 		}
 		t.Logf("leader killed: first write on a survivor acknowledged after %v", time.Since(begun).Round(time.Millisecond))
 		leader.Start().Ready()
@@ -201,11 +201,11 @@ func TestAMemberWithoutAQuorumServesOnlyLocalReads(t *testing.T) {
 	}
 	res, err := http.DefaultClient.Do(request)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write without a quorum got no response: %v, want 503 or 504", err)
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusServiceUnavailable && res.StatusCode != http.StatusGatewayTimeout {
-		t.Errorf("a write returned %d, want 503 or 504", res.StatusCode)
+		t.Errorf("a write without a quorum returned %d, want 503 or 504", res.StatusCode)
 	}
 
 	others[0].Start().Ready()

@@ -29,10 +29,10 @@ func awaitRefusal(t *testing.T, m, holder *harness.Member) {
 	})
 	m.Listening()
 	if status := m.Status("/readyz"); status != 503 {
-		t.Errorf("/readyz of the refused process = %d, want 503", status)
+		t.Errorf("/readyz of the refused process of member %s = %d, want 503", m.Name, status)
 	}
 	if got := taskMetric(m, "seat"); got != 1 {
-		t.Errorf("the metric of the task seat = %v, want 1", got)
+		t.Errorf("holt_task_failing for the task seat on the refused process of member %s = %v, want 1", m.Name, got)
 	}
 }
 
@@ -147,7 +147,8 @@ func TestAMemberStopsWhenTheOthersAreRolledBack(t *testing.T) {
 		return err == nil && now.Term > before.Term+1
 	})
 	if status := witness.Start().Exit(endTime); status != 8 || !witness.Log.Has("contradicts", "keep the data directory") {
-		t.Fatalf("the member that was not rolled back exited with status %d, want 8 and the advice to keep its data directory", status)
+		t.Fatalf("the member that was not rolled back exited with status %d (advice logged: %t), want 8 and the advice to keep its data directory",
+			status, witness.Log.Has("contradicts", "keep the data directory"))
 	}
 	if status := witness.Start().Exit(endTime); status != 8 {
 		t.Fatalf("at its second start, the member exited with status %d, want 8", status)

@@ -73,7 +73,7 @@ func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 	for i, a := range all {
 		for _, b := range all[:i] {
 			if distance := a.Sub(b).Abs(); distance < period*9/10 {
-				t.Errorf("two runs started only %v apart, want at least 90%% of the period", distance)
+				t.Errorf("two runs started only %v apart, want at least 90%% of the period of %v", distance, period)
 			}
 		}
 	}

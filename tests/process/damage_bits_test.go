@@ -71,7 +71,8 @@ func TestAFlippedEntryTypeDoesNotEraseALock(t *testing.T) {
 
 	lagging.Start()
 	if status := damaged.Start().Exit(endTime); status != exitStorage || !damaged.Log.Has(path, "is damaged") {
-		t.Fatalf("the damaged member exited with status %d, want %d and a message that names %s", status, exitStorage, path)
+		t.Fatalf("the damaged member exited with status %d (damage logged: %t), want %d and a message that %s is damaged",
+			status, damaged.Log.Has(path, "is damaged"), exitStorage, path)
 	}
 	healthy.Start().Ready()
 	other, err := lagging.Ready().Client().OpenSession(t.Context(), time.Minute)
@@ -134,11 +135,12 @@ func TestAFlippedBitReachesNoOtherMember(t *testing.T) {
 			for _, m := range []*harness.Member{healthy.Ready(), lagging.Ready(), damaged} {
 				status, _, got := m.Get("/v1/snapshot")
 				if (status == http.StatusOK || m != damaged) && !sameTree(t, got, want) {
-					t.Errorf("member %s does not serve the acknowledged state", m.Name)
+					t.Errorf("after a bit flip in %s, the snapshot of member %s differs from the acknowledged state in its zxid or znodes", path, m.Name)
 				}
 			}
 			if damaged.Ended() && (damaged.Exit(endTime) != exitStorage || !strings.Contains(damaged.Log.String()[logged:], path)) {
-				t.Errorf("the damaged member exited with status %d, want %d and a message that names %s", damaged.Exit(endTime), exitStorage, path)
+				t.Errorf("the damaged member exited with status %d, want %d and a message that names %s; it logged:\n%s",
+					damaged.Exit(endTime), exitStorage, path, damaged.Log.String()[logged:])
 			}
 			for _, m := range c.Members {
 				m.Kill()
@@ -167,7 +169,7 @@ func sameTree(t *testing.T, a, b string) bool {
 	first, err1 := znode.DecodeState(strings.NewReader(a))
 	second, err2 := znode.DecodeState(strings.NewReader(b))
 	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
+		t.Fatalf("decoding the two snapshots to compare failed: %v, want both to be valid", err)
 	}
 	return first.Zxid == second.Zxid && first.Digest() == second.Digest()
 }

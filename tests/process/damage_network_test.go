@@ -58,7 +58,7 @@ func TestABitThatFlipsBetweenMembersIsNotStored(t *testing.T) {
 	})
 	follower := c.Start().Followers()[0]
 	if _, err := follower.Alone().Client(0).Put(t.Context(), "/quota", []byte("limit=100"), client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("the write whose messages were damaged failed: %v, want it to succeed", err)
 	}
 	for _, m := range c.Members {
 		if status, out := holt(t, "get", "/quota", "--consistency=linearizable", "--endpoints", m.URL); status != 0 || strings.TrimSpace(out) != "limit=100" {

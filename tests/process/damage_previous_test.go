@@ -39,7 +39,7 @@ func TestChecksumsSurviveAReturnToThePreviousRelease(t *testing.T) {
 		for _, m := range c.Members {
 			m.Kill()
 			if status, out := holt(t, "check", m.Dir); status != 0 {
-				t.Fatalf("after round %d, holt check exited with status %d, want 0: %s", rounds, status, out)
+				t.Fatalf("after round %d, holt check of member %s exited with status %d, want 0: %s", rounds, m.Name, status, out)
 			}
 		}
 	}
@@ -73,7 +73,8 @@ func TestChecksumsSurviveAReturnToThePreviousRelease(t *testing.T) {
 	m.Kill()
 	status := m.StartAs(nil, previous.Path, "serve").Exit(endTime)
 	if status != exitStorage || !m.Log.Has("DO NOT DELETE: upgraded to cluster version 9") {
-		t.Errorf("the previous release exits with status %d, want %d and a message about the cluster version", status, exitStorage)
+		t.Errorf("the previous release exited with status %d (message logged: %t), want %d and a message about cluster version 9",
+			status, m.Log.Has("DO NOT DELETE: upgraded to cluster version 9"), exitStorage)
 	}
 	m.Start().Ready()
 	c.Equal()

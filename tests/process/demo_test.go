@@ -45,7 +45,7 @@ echo "ended with $?, left $(ls "$TMPDIR" | wc -l)"
 	for line := range strings.Lines(log.String()) {
 		if strings.HasPrefix(line, "{") {
 			if err := json.Unmarshal([]byte(line), &ledger); err != nil {
-				t.Fatal(err)
+				t.Fatalf("decoding the ledger %.200q failed: %v, want a JSON list of children", line, err)
 			}
 		}
 	}

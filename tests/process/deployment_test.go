@@ -53,7 +53,7 @@ func TestRegisterDrainsBeforeItForwardsSIGTERM(t *testing.T) {
 			signalPredecessor(syscall.SIGTERM)
 			awaitLine("predecessor stops")
 			if _, after, _ := m.Get("/v1/znodes/api"); after.Get("ETag") != before.Get("ETag") {
-				t.Error("the predecessor deleted the znode of its successor")
+				t.Errorf("after the predecessor stopped, the successor's znode has the ETag %q, want it unchanged at %q", after.Get("ETag"), before.Get("ETag"))
 			}
 
 			signalSuccessor(syscall.SIGTERM)

@@ -81,7 +81,7 @@ func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 		t.Errorf("after space was freed, the member has PID %d (exited: %t), want process %d to be still running", m.Pid, m.Ended(), pid)
 	}
 	if m.Log.Has("client exceeded a quota") {
-		t.Error("the member blamed a client for its full disk")
+		t.Error("the member logged \"client exceeded a quota\", want no client to be blamed for the full disk")
 	}
 	if _, err := c.Get(t.Context(), "/fill0", client.Linearizable); !errors.Is(err, client.NoNode) {
 		t.Errorf("Get() of the deleted znode = %v, want no_node", err)

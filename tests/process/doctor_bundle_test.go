@@ -23,11 +23,11 @@ func gunzipped(t *testing.T, compressed []byte) []byte {
 	t.Helper()
 	r, err := gzip.NewReader(bytes.NewReader(compressed))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening the data that starts with %.60q failed: %v, want gzip data", compressed, err)
 	}
 	plain, err := io.ReadAll(r)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("decompressing %d bytes failed: %v, want intact gzip data with nothing after it", len(compressed), err)
 	}
 	return plain
 }
@@ -101,7 +101,7 @@ func TestADoctorBundleHasNoSecretsAndIsDeniedToOrdinaryUsers(t *testing.T) {
 		"member-b/recent.log": "msg=serving", "member-b/goroutines.pprof": "holt/raftfsm", "member-b/heap.pprof": "inuse_space", "member-b/cpu.pprof": "nanoseconds",
 	} {
 		if !strings.Contains(files[name], want) {
-			t.Errorf("%s does not contain %q", name, want)
+			t.Errorf("%s in the bundle has %d bytes and does not contain %q", name, len(files[name]), want)
 		}
 	}
 	token, fingerprint := o.must("cat pager.token"), sha256.Sum256([]byte(rootDigest))
@@ -133,7 +133,7 @@ func TestWithoutASuperuserAnACLHidesThePathOfAFinding(t *testing.T) {
 		t.Errorf("GET /v1/diagnosis returned %d %s, want 200 without the quota's path", status, body)
 	}
 	if status := m.Status("/v1/diagnosis/bundle"); status == http.StatusOK {
-		t.Error("an anonymous caller gets the bundle")
+		t.Error("after the ACL was set, an anonymous request for the bundle returned 200, want a refusal")
 	}
 }
 
@@ -148,7 +148,7 @@ func TestABundleCanGoToStandardOutput(t *testing.T) {
 		doctor.Stderr = &findings
 		archive, err := doctor.Output()
 		if doctor.ProcessState.ExitCode() != findingsStatus || !strings.Contains(findings.String(), "two voters") {
-			t.Fatalf("holt doctor --bundle %s returned %v and printed %q, want a warning about two voters", output, err, &findings)
+			t.Fatalf("holt doctor --bundle %s returned %v and printed %q, want exit status %d and a warning about two voters", output, err, &findings, findingsStatus)
 		}
 		if name := "member-" + leader.Name + "/recent.log"; !bytes.Contains(gunzipped(t, archive), []byte(name)) {
 			t.Errorf("the archive in %s lacks %s", output, name)

@@ -182,7 +182,7 @@ func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 			if name == "logins" {
 				o.wantFailure("env -u HOLT_USER -u HOLT_PASSWORD_FILE holt doctor --token-file pager.token", "superuser")
 				if status := c.Members[0].Status("/v1/diagnosis"); status != http.StatusUnauthorized {
-					t.Errorf("an anonymous caller gets status %d, want 401", status)
+					t.Errorf("an anonymous GET /v1/diagnosis returned status %d, want 401", status)
 				}
 			}
 
@@ -207,7 +207,7 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 		l.awaitWrites(50)
 		for range 20 {
 			if err := errors.Join(lock.Lock(), lock.Unlock()); err != nil {
-				t.Fatal(err)
+				t.Fatalf("taking and releasing a ZooKeeper lock under load failed: %v, want both to succeed", err)
 			}
 		}
 		for _, m := range c.Members {

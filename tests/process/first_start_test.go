@@ -136,7 +136,8 @@ func TestAFirstStartWithOlderReleases(t *testing.T) {
 			c.Of(c.Members[:2]...).Start()
 			late := c.Members[2].StartAs(nil, older.Path, "serve")
 			if status := late.Exit(harness.SettleTime); status != exitStorage || !late.Log.Has("too old") {
-				t.Errorf("a late member of the older release exited with status %d, want %d because it is too old", status, exitStorage)
+				t.Errorf("a late member of the older release exited with status %d (\"too old\" logged: %t), want %d and that message",
+					status, late.Log.Has("too old"), exitStorage)
 			}
 			late.Start().Ready()
 		})
@@ -163,7 +164,7 @@ func startMixedClusters(t *testing.T, build func() (*harness.Binary, error), ver
 			})
 		}
 		if _, err := c.Client(0).Put(t.Context(), "/written", nil, client.Any()); err != nil {
-			t.Fatal(err)
+			t.Fatalf("a write to the new cluster of mixed releases failed: %v, want it to succeed", err)
 		}
 		c.Equal()
 		for _, m := range c.Members {

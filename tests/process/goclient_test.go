@@ -34,7 +34,7 @@ func watchWithClient(t *testing.T, c *client.Client, path string) *goWatch {
 		for m, err := range c.Watch(ctx, client.WatchOptions{Paths: []string{path}, Recursive: true, Since: new(uint64)}) {
 			if err != nil {
 				if !errors.Is(err, context.Canceled) {
-					t.Errorf("the Go client's watch ended: %v", err)
+					t.Errorf("the Go client's watch ended with %v, want it to reconnect until it is canceled", err)
 				}
 				return
 			}

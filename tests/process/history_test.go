@@ -60,7 +60,7 @@ func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 	}
 	as("root", "diff", "@"+export, "/app", "--consistency", "linearizable")
 	if got := as("bob", "get", "/unrelated"); got != "newer" {
-		t.Errorf("after the revert, /unrelated holds %q, want it unchanged", got)
+		t.Errorf("after the revert, /unrelated holds %q, want it unchanged at \"newer\"", got)
 	}
 }
 
@@ -97,7 +97,7 @@ func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 		t.Helper()
 		written, err := m.Ready().Client().Put(t.Context(), "/config", []byte(value), client.Any())
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("writing %q through member %s failed: %v, want it to succeed", value, m.Name, err)
 		}
 		return written.Zxid
 	}

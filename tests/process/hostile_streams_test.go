@@ -56,7 +56,7 @@ func TestStreamsThatAreNeverReadAreCutOff(t *testing.T) {
 	begun := time.Now()
 	for ; !cut && time.Since(begun) < within+slack; writes++ {
 		if last, err = c.Put(t.Context(), "/large", bytes.Repeat([]byte("x"), 1<<20), client.Any()); err != nil {
-			t.Fatal(err)
+			t.Fatalf("write %d beside the unread streams failed: %v, want it to succeed", writes, err)
 		}
 		most = max(most, m.Metric("process_resident_memory_bytes"))
 		cut = time.Since(begun) > within && m.Metric("go_goroutines") <= goroutinesBefore+spareGoroutines
@@ -83,7 +83,7 @@ func TestStreamsThatAreNeverReadAreCutOff(t *testing.T) {
 	t.Logf("%d writes of 1 MiB to %d stalled clients, cut off after %v: %.0f MiB of memory before, %.0f at most", writes, stalledClients,
 		time.Since(begun).Round(time.Millisecond), memoryBefore/(1<<20), most/(1<<20))
 	if most > memoryBefore+stalledMemory {
-		t.Errorf("memory grew by %.0f MiB, want at most %d", (most-memoryBefore)/(1<<20), stalledMemory>>20)
+		t.Errorf("with the unread streams, memory grew by %.0f MiB, want at most %d MiB", (most-memoryBefore)/(1<<20), stalledMemory>>20)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestThousandsOfStreams(t *testing.T) {
 	begun = time.Now()
 	w, err := m.Client().Put(t.Context(), "/n", nil, client.Any())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write with %d open streams failed: %v, want it to succeed", n, err)
 	}
 	written := time.Since(begun)
 	received := 0
@@ -206,7 +206,7 @@ func TestTooManyStreamsAreRefused(t *testing.T) {
 	}
 	w, err := m.Client().Put(t.Context(), "/n", nil, client.Any())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write at the stream limit failed: %v, want it to succeed", err)
 	}
 	for _, s := range streams {
 		s.await(t, fmt.Sprintf("id: %d\n", w.Zxid))
@@ -260,7 +260,8 @@ func TestInvalidSessionAndWatchRequestsAreRefused(t *testing.T) {
 	} {
 		status, body := sendOnce(t, c.method, m.URL+c.target, c.session, c.body)
 		if status != c.status || problemCode(body) != c.code {
-			t.Errorf("%s %.80s returned %d %.200s, want %d %s", c.method, c.target, status, body, c.status, c.code)
+			t.Errorf("%s %.80s with the session %q and the body %.60q returned %d %.200s, want %d %s",
+				c.method, c.target, c.session, c.body, status, body, c.status, c.code)
 		}
 	}
 	if status, _ := sendOnce(t, http.MethodPost, m.URL+"/v1/sessions/"+l.ID+"/keepalive", "", ""); status != http.StatusOK {

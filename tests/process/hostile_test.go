@@ -276,17 +276,17 @@ func TestTooLargeNamesTheLimitAndKeepsTheConnection(t *testing.T) {
 	fmt.Fprintf(nc, "PUT /v1/znodes/n HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", size, bytes.Repeat([]byte("x"), size))
 	res, err := http.ReadResponse(r, nil)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the response to an oversized PUT failed: %v, want 413", err)
 	}
 	var p struct {
 		Code        string
 		Limit, Size int64
 	}
 	if err := json.NewDecoder(res.Body).Decode(&p); err != nil {
-		t.Fatal(err)
+		t.Fatalf("decoding the %s response to an oversized PUT failed: %v, want a JSON problem", res.Status, err)
 	}
 	if res.StatusCode != http.StatusRequestEntityTooLarge || p.Code != "too_large" || p.Limit != 1<<20 || p.Size != int64(size) {
-		t.Errorf("an oversized PUT returned %d %+v, want 413 too_large with the limit and the size", res.StatusCode, p)
+		t.Errorf("an oversized PUT returned %d %+v, want 413 too_large with the limit %d and the size %d", res.StatusCode, p, 1<<20, size)
 	}
 	_, _ = io.Copy(io.Discard, res.Body)
 	fmt.Fprint(nc, "GET /v1/znodes HTTP/1.1\r\nHost: localhost\r\n\r\n")

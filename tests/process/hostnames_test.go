@@ -85,6 +85,6 @@ kill -9 "${pid[${leader#m}]}"
 until holt set /after x; do sleep 0.2; done
 `, filepath.Dir(bin.Path))
 	if status := bin.Shell(t, harness.NewLog(t, "script"), t.TempDir(), script).Exit(harness.SettleTime); status != 0 {
-		t.Errorf("the script exited with status %d, want 0", status)
+		t.Errorf("the script that kills the leader while names do not resolve exited with status %d, want 0", status)
 	}
 }

@@ -137,7 +137,7 @@ func TestEveryKindOfRetriedWriteAppliesOnceUnderFaults(t *testing.T) {
 	cl := c.Client(0)
 	count, err := cl.Get(t.Context(), "/count", client.Linearizable)
 	if err != nil || count.Stat.Version != counted.Load() {
-		t.Errorf("after %d sets, the version is %d (error: %v), want one version per set", counted.Load(), count.Stat.Version, err)
+		t.Errorf("after %d sets, Get(/count) = %+v, %v, want one version per set", counted.Load(), count, err)
 	}
 	if left := childrenOf(t, c, "/live"); len(left) > 0 {
 		t.Errorf("deleted znodes still exist: %v", left)
@@ -251,7 +251,7 @@ func TestConcurrentWritesWithOneKeyApplyOnce(t *testing.T) {
 				original++
 			}
 			if a.status != http.StatusCreated || !a.same(responses[0]) {
-				t.Errorf("a request returned %+v, want status 201 and the same response as %+v", a, responses[0])
+				t.Errorf("round %d: a request returned %+v, want status 201 and the same response as %+v", round, a, responses[0])
 			}
 		}
 		if original != 1 {
@@ -322,7 +322,7 @@ func TestIdempotencyKeysSurviveSnapshotsAndRestarts(t *testing.T) {
 	other.body = "something else"
 	for _, m := range c.Members {
 		if o, err := w.attempt(m, other, harness.SettleTime); err != nil || o.status != http.StatusUnprocessableEntity || problemCode(o.body) != string(wire.IdempotencyMismatch) {
-			t.Errorf("a different write with the same key returned %+v, %v, want 422 idempotency_mismatch", o, err)
+			t.Errorf("a different write with the same key on %s returned %+v, %v, want 422 idempotency_mismatch", m.Name, o, err)
 		}
 	}
 	c.Equal()
@@ -357,11 +357,11 @@ func TestARetriedOpenSessionReturnsTheSameSession(t *testing.T) {
 	leader.Kill()
 	again, err := c.Client(0).Keyed(key).OpenSession(t.Context(), time.Minute)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("retrying OpenSession() after the leader was killed failed: %v, want the same session", err)
 	}
 	defer again.Leave()
 	if string(again.ID) != first.ID {
-		t.Errorf("the retry returned session %s, want %s", again.Owner, first.Owner)
+		t.Errorf("the retry returned session %s with the ID %s, want %s with the ID %s", again.Owner, string(again.ID), first.Owner, first.ID)
 	}
 	if _, err := again.Client().Create(t.Context(), "/alive", nil, client.Ephemeral); err != nil {
 		t.Errorf("creating an ephemeral znode in the session failed: %v", err)

@@ -101,15 +101,15 @@ func TestMarkdownRendersTheCommandAndTheResultTables(t *testing.T) {
 func TestJSONHoldsEverythingInTheTables(t *testing.T) {
 	dir := t.TempDir()
 	if err := sampleReport().Save(dir); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Save() = %v, want nil", err)
 	}
 	encoded, _ := os.ReadFile(filepath.Join(dir, "results.json"))
 	markdown, _ := os.ReadFile(filepath.Join(dir, "results.md"))
 	var decoded Report
 	if err := json.Unmarshal(encoded, &decoded); err != nil {
-		t.Fatal(err)
+		t.Fatalf("decoding the saved results.json failed: %v, want valid JSON:\n%s", err, encoded)
 	}
 	if got := decoded.Markdown(); got != string(markdown) || !decoded.Failed() {
-		t.Errorf("the decoded report renders as:\n%s\nwant a failed report that renders as:\n%s", got, markdown)
+		t.Errorf("the decoded report has Failed() = %t and renders as:\n%s\nwant true and:\n%s", decoded.Failed(), got, markdown)
 	}
 }
