@@ -108,6 +108,7 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 	})
 }
 
+// limits.Table.CloseStalled closes an HTTP/2 connection on which a large response is blocked by flow control.
 func TestCloseStalledClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		protocols := new(http.Protocols)
@@ -121,7 +122,7 @@ func TestCloseStalledClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T)
 			r, _ := http.NewRequestWithContext(c.t.Context(), method, "http://localhost/v1/znodes/large", strings.NewReader(body))
 			response, err := transport.RoundTrip(r)
 			if err != nil {
-				c.t.Fatal(err)
+				c.t.Fatalf("%s over HTTP/2 failed: %v, want a response", method, err)
 			}
 			return response
 		}

@@ -50,7 +50,7 @@ func withClients(t *testing.T, change func(*apitest.Config), test func(*testClie
 			c.handlers.Wait()
 			for p := range limits.Pools() {
 				if u := httpapi.LimitsOf(c.api).Usage(p); u.InUse != 0 || u.Waiting != 0 {
-					t.Errorf("the pool %s has leaked: %+v", p, u)
+					t.Errorf("after all clients have disconnected, the pool %s is at %+v, want nothing in use or waiting", p, u)
 				}
 			}
 			c.Close()

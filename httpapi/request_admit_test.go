@@ -89,7 +89,7 @@ func TestAClientIsAVerifiedUserOrTheAddressThatATrustedProxyReports(t *testing.T
 			got = append(got, fmt.Sprint(row.Client, " ", row.Address, " ", row.Requests, " ", row.Rejections))
 		}
 		if want := "[10.0.0.1 10.0.0.1 36 4 root 10.0.0.1 2 0 10.0.0.2 10.0.0.2 2 0]"; fmt.Sprint(got) != want {
-			t.Errorf("the clients are %v, want %s", got, want)
+			t.Errorf("the clients (name, address, requests, rejections) are %v, want %s", got, want)
 		}
 	})
 }
@@ -213,7 +213,8 @@ func TestAStreamGetsItsInitialStateAheadOfAnotherClientsBacklog(t *testing.T) {
 		call := c.flood(modest, 1, "GET /v1/watch?initial=true&once=true")[0]
 		c.apply(znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent))
 		if synctest.Wait(); !call.finished() || !strings.Contains(call.wait().body, "event: open") {
-			t.Errorf("the second client's stream has not ended with an open event (finished: %t); the pool of initial states is at %+v", call.finished(), c.usage(limits.InitialStates))
+			t.Errorf("the second client's stream has finished = %t, want it to have ended after an open event; the pool of initial states is at %+v",
+				call.finished(), c.usage(limits.InitialStates))
 		}
 	})
 }

@@ -133,7 +133,7 @@ func skipResponse(b *testing.B, in *bufio.Reader) {
 	for first := true; ; first = false {
 		line, err := in.ReadSlice('\n')
 		if err != nil {
-			b.Fatal(err)
+			b.Fatalf("reading the response header: %v", err)
 		}
 		if first && line[9] != '2' {
 			b.Fatalf("the status line is %q, want 2xx", line)

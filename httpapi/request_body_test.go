@@ -40,7 +40,7 @@ func (s *server) dial() *wireConn {
 func (c *wireConn) sendLines(lines ...string) {
 	c.t.Helper()
 	if _, err := io.WriteString(c.Conn, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
-		c.t.Fatal(err)
+		c.t.Fatalf("sending %.200q failed: %v, want an open connection", lines, err)
 	}
 }
 
@@ -52,11 +52,11 @@ func (c *wireConn) readResponse(method string) testResponse {
 	c.t.Helper()
 	res, err := http.ReadResponse(c.in, &http.Request{Method: method})
 	if err != nil {
-		c.t.Fatal(err)
+		c.t.Fatalf("reading the response to %s failed: %v, want a response", method, err)
 	}
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
-		c.t.Fatal(err)
+		c.t.Fatalf("reading the body of the %d response to %s failed: %v, want a complete body", res.StatusCode, method, err)
 	}
 	return testResponse{c.t, method, res.StatusCode, res.Header, string(b)}
 }
@@ -105,7 +105,7 @@ func TestHugeBodyIsRejectedWithoutBeingDrained(t *testing.T) {
 	c := s.dial()
 	c.sendLines(putRequestLine, "Host: localhost", "Content-Length: 1000000000000", "")
 	if p := c.readResponse("PUT").fails(413, wire.TooLarge); *p.Size != 1_000_000_000_000 {
-		t.Errorf("the problem has size %d, want the Content-Length", *p.Size)
+		t.Errorf("the problem has size %d, want the Content-Length of 1000000000000", *p.Size)
 	}
 	c.isClosed()
 
@@ -143,7 +143,7 @@ func TestMissingBodyTimesOut(t *testing.T) {
 		c := s.dial()
 		c.sendLines(putRequestLine, "Host: localhost", head, "")
 		if p := c.readResponse("PUT").fails(400, wire.BadArguments); !strings.Contains(p.Detail, "20ms") {
-			t.Errorf("the detail is %q, want it to name the timeout of 20ms", p.Detail)
+			t.Errorf("with %s and no body, the detail is %q, want it to name the timeout of 20ms", head, p.Detail)
 		}
 		c.isClosed()
 	}
@@ -284,7 +284,7 @@ func TestRejectionOverHTTP2DrainsTheBody(t *testing.T) {
 	r.Header.Set("If-Match", "nonsense")
 	res, err := transport.RoundTrip(r)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the PUT with an invalid If-Match failed: %v, want a 400 response", err)
 	}
 	_ = res.Body.Close()
 	if res.StatusCode != 400 || body.Len() > 0 {

@@ -47,7 +47,7 @@ func TestRequestsCannotForgeLogLines(t *testing.T) {
 	}
 	for line := range strings.Lines(log.String()) {
 		if !strings.HasPrefix(line, "time=") {
-			t.Errorf("the log line %q does not start with time=", line)
+			t.Errorf("a request produced the log line %q, want every line to start with time=", line)
 		}
 	}
 }

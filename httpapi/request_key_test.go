@@ -107,7 +107,7 @@ func TestKeyedWriteIsAppliedOnce(t *testing.T) {
 			s.checkReplay(request, first)
 			for _, r := range c.between {
 				if a := s.do(r); a.status >= 300 {
-					t.Fatalf("the intervening request %s failed: %s", r, a.body)
+					t.Fatalf("the intervening request %q returned %d, want success: %s", r, a.status, a.body)
 				}
 			}
 			s.do("PUT /v1/znodes/meanwhile").is(201)
@@ -204,7 +204,7 @@ func TestRetryWithTheKeyResolvesAnUnknownOutcome(t *testing.T) {
 		for _, err := range []error{command.ErrNoLeader, command.ErrThrottled, command.ErrDiskFull, command.ErrShuttingDown} {
 			s.Fail(apitest.Faults{Propose: err})
 			if a := s.do(request); a.status < 400 || a.header.Get("Idempotent-Replayed") != "" {
-				t.Errorf("%s returned %d %v although the proposal failed, want an error that is no replay", request, a.status, a.header)
+				t.Errorf("%q returned %d %v after the proposal failed with %q, want an error that is not a replay", request, a.status, a.header, err)
 			}
 		}
 		s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
@@ -258,13 +258,13 @@ func TestKeyedRequestsAreReplayedAfterTheirSessionEnds(t *testing.T) {
 	gone := keyed(txn(`{"op":"create","path":"/t"}`, `{"op":"check_session","owner":"`+other.Owner+`"}`), "gone")
 	asked := s.do(gone)
 	if p := asked.fails(410, wire.SessionExpired); p.Reason != "killed" || *p.Failed != 1 || fmt.Sprint(p.Results) != "[{ok} {session_expired}]" {
-		t.Errorf("checking a killed session returned %+v, want op 1 to fail with the reason killed", p)
+		t.Errorf("checking a killed session returned %+v, want op 0 ok and op 1 to fail with session_expired and the reason killed", p)
 	}
 	for request, first := range map[string]testResponse{closing: closed, killing: killed, late: refused, gone: asked} {
 		s.checkReplay(request, first)
 	}
 	if p := s.do(write).fails(410, wire.SessionExpired); !p.Done || fmt.Sprint(p.Zxid) != written.header.Get("Holt-Zxid") {
-		t.Errorf("the repeated ephemeral create returned %+v, want done and the original zxid", p)
+		t.Errorf("the repeated ephemeral create returned %+v, want done and the original zxid %s", p, written.header.Get("Holt-Zxid"))
 	}
 	s.do(keyed("DELETE /v1/sessions/"+o.ID, "close-again")).fails(410, wire.SessionExpired)
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")

@@ -71,7 +71,7 @@ func TestAccessLogHasOneLinePerRequest(t *testing.T) {
 	} {
 		for k, v := range want {
 			if got[i][k] != v {
-				t.Errorf("request %d: %s is %v, want %v", i, k, got[i][k], v)
+				t.Errorf("line %d of the access log: %s is %v, want %v", i, k, got[i][k], v)
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 			Took  float64 `json:"took_ms"`
 		}
 		if err := json.Unmarshal([]byte(lines[len(lines)-1]), &last); err != nil {
-			t.Fatal(err)
+			t.Fatalf("decoding the last line of the access log %q: %v, want a JSON line for each stream", lines, err)
 		}
 		if len(lines) != 2 || last.Route != "/v1/watch/*" || last.Bytes < 100 || last.Took != 11_000 {
 			t.Errorf("the log has %d lines and ends with %+v, want 2, the last for a watch of 11 seconds and at least 100 bytes", len(lines), last)
@@ -196,9 +196,9 @@ func startAudited(t *testing.T) *auditedServer {
 // next waits for the next line of the audit log.
 func (s *auditedServer) next() (r audit.Record) {
 	s.t.Helper()
-	eventually(s.t, "the next line of the audit log", func() bool { return strings.Count(s.output.String(), "\n") > s.checked })
+	eventually(s.t, "the audit log has another line", func() bool { return strings.Count(s.output.String(), "\n") > s.checked })
 	if err := json.Unmarshal([]byte(strings.Split(s.output.String(), "\n")[s.checked]), &r); err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("decoding line %d of the audit log: %v\n%s", s.checked+1, err, s.output.String())
 	}
 	s.checked++
 	return r
@@ -215,7 +215,7 @@ func (s *auditedServer) expect(want audit.Record) {
 		want.Zxid = got.Zxid
 	}
 	if !reflect.DeepEqual(got, want) || time.Since(got.Time).Abs() > time.Hour {
-		s.t.Fatalf("line %d of the audit log:\n got %+v\nwant %+v", s.checked, got, want)
+		s.t.Fatalf("line %d of the audit log:\n got %+v\nwant %+v, with a time within an hour of now", s.checked, got, want)
 	}
 }
 

@@ -194,6 +194,6 @@ func TestAStreamEndsWhenItsCertificateExpires(t *testing.T) {
 		t.Errorf("reading the stream failed with %v, want it to end cleanly when the certificate expires", err)
 	}
 	if expiry := cert.Cert.Leaf.NotAfter; time.Now().Before(expiry) {
-		t.Errorf("the stream ended early, want it to last until the certificate expires at %s", expiry)
+		t.Errorf("the stream ended at %s, want it to last until the certificate expires at %s", time.Now(), expiry)
 	}
 }

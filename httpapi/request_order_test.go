@@ -55,7 +55,7 @@ func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 					res.Body.Close()
 				}
 				if responded, want := err == nil, slices.Contains(showNoState, route); responded != want {
-					t.Errorf("%s %s: responded: %t (error: %v), want %t", method, lines[0], responded, err, want)
+					t.Errorf("while the session's stream is stuck, %s %s got a response = %t (error: %v), want %t", method, lines[0], responded, err, want)
 				}
 			})
 		}

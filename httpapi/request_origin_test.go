@@ -28,7 +28,7 @@ func TestOnlyOriginsOfMembersHaveCrossOriginAccessByDefault(t *testing.T) {
 		ask.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}, "Access-Control-Request-Headers": {"if-match"}}
 		res, err := s.unvalidatedClient().Do(ask)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("the preflight from %q failed: %v, want a response", origin, err)
 		}
 		_ = res.Body.Close()
 		allowed := res.StatusCode == 204 && strings.Contains(res.Header.Get("Access-Control-Allow-Methods"), "PUT") &&
@@ -41,7 +41,8 @@ func TestOnlyOriginsOfMembersHaveCrossOriginAccessByDefault(t *testing.T) {
 			continue
 		}
 		if write.status > 201 || !allowed {
-			t.Errorf("a write from %q returned %s with the preflight headers %v, want it allowed", origin, write.body, res.Header)
+			t.Errorf("from %q, a write returned %d %s and its preflight %d %v, want success and a 204 that allows PUT and If-Match",
+				origin, write.status, write.body, res.StatusCode, res.Header)
 		}
 		read.is(200).has("Access-Control-Allow-Origin", origin).has("Access-Control-Expose-Headers", "*").has("Vary", "Origin")
 		s.do("GET /v1/znodes/none"+from).has("Access-Control-Allow-Origin", origin).fails(404, wire.NoNode)
@@ -57,7 +58,7 @@ func (s *server) preflight(origin, method string, headers ...string) http.Header
 	r.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {method}, "Access-Control-Request-Headers": headers}
 	res, err := s.unvalidatedClient().Do(r)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("the preflight of %s from %q failed: %v, want a response", method, origin, err)
 	}
 	res.Body.Close()
 	return res.Header

@@ -34,7 +34,7 @@ func TestAcceptHeaderSelectsJSONOrBytes(t *testing.T) {
 		"application/json;q=nonsense":                     asJSON,
 	} {
 		if got := negotiate(accept); got != want {
-			t.Errorf("negotiate(%q) = %d, want %d", accept, got, want)
+			t.Errorf("negotiate(%q) = %d, want %d (asJSON is %d, asBytes is %d)", accept, got, want, asJSON, asBytes)
 		}
 	}
 }
@@ -64,21 +64,21 @@ func FuzzPath(f *testing.F) {
 		p, err := req.znodePath()
 		if err != nil {
 			if pr := problemOf(err); pr.Code != wire.BadArguments || !utf8.ValidString(pr.Path) {
-				t.Fatalf("znodePath() failed with %+v, want bad_arguments with a path in valid UTF-8", pr)
+				t.Fatalf("znodePath() for %q failed with %+v, want bad_arguments with a path in valid UTF-8", escaped, pr)
 			}
 			return
 		}
 		// An accepted path must survive a round trip through a URL.
 		u, err := url.Parse("http://h/v1/znodes" + escapePath(p.String()))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("parsing the URL of %q failed: %v, want escapePath to produce a valid URL", p, err)
 		}
 		req.path = strings.TrimPrefix(u.EscapedPath(), "/v1/znodes")
 		if again, err := req.znodePath(); err != nil || again.String() != p.String() {
 			t.Fatalf("the URL of %q was parsed as %q, %v; want the same path", p, again, err)
 		}
 		if strings.Contains(p.String(), "//") || !utf8.ValidString(p.String()) {
-			t.Fatalf("znodePath() = %q, want valid UTF-8 without an empty component", p)
+			t.Fatalf("znodePath() for %q = %q, want valid UTF-8 without an empty component", escaped, p)
 		}
 	})
 }
@@ -93,7 +93,7 @@ func FuzzPrecondition(f *testing.F) {
 		tags, err := matchTags([]string{header}, path)
 		if err != nil {
 			if pr := problemOf(err); pr.Code != wire.BadArguments {
-				t.Fatalf("matchTags() failed with %+v, want bad_arguments", pr)
+				t.Fatalf("matchTags(%q) failed with %+v, want bad_arguments", header, pr)
 			}
 			return
 		}
@@ -102,7 +102,7 @@ func FuzzPrecondition(f *testing.F) {
 		}
 		// No other header may accept every version, and each tag that can match must appear in it in its canonical form.
 		if len(tags) == 0 || len(tags) > znode.MaxTags {
-			t.Fatalf("matchTags() returned %d tags, want between 1 and znode.MaxTags", len(tags))
+			t.Fatalf("matchTags(%q) returned %d tags, want 1 to %d", header, len(tags), znode.MaxTags)
 		}
 		for _, tag := range tags {
 			text := fmt.Sprint(tag.Version)
@@ -114,7 +114,7 @@ func FuzzPrecondition(f *testing.F) {
 			}
 			op := znode.SetOp(path, "", tag)
 			if err := op.Validate(); err != nil {
-				t.Fatal(err)
+				t.Fatalf("matchTags(%q) returned the tag %v, for which Validate() = %v, want nil", header, tag, err)
 			}
 		}
 		req := &request{r: &http.Request{Header: http.Header{"If-None-Match": {header}}}}

@@ -33,7 +33,7 @@ func (s *server) awaitPoll(held <-chan testResponse) testResponse {
 	s.t.Helper()
 	a, ok := <-held
 	if !ok {
-		s.t.Fatal("the request ended without a response")
+		s.t.Fatal("the request in the background ended without a response, want one (see the error above)")
 	}
 	return a
 }
@@ -74,7 +74,7 @@ func TestPollWaitsForARelevantChange(t *testing.T) {
 				s.do(other)
 				select {
 				case a := <-held:
-					t.Fatalf("the unrelated change %s ended the poll with %d %s", other, a.status, a.body)
+					t.Fatalf("the unrelated change %q ended the poll with %d %s, want it to keep waiting", other, a.status, a.body)
 				case <-time.After(10 * time.Millisecond):
 				}
 			}
@@ -141,6 +141,7 @@ func TestInvalidWaitsAreRejected(t *testing.T) {
 	}
 }
 
+// A waiting long poll counts against MaxStreams, which it shares with watches, and not against MaxRequests.
 func TestPollsCountAsStreamsNotAsRequests(t *testing.T) {
 	tier.Race(t)
 	s := start(t, func(c *apitest.Config) { c.Limits.MaxRequests, c.Limits.MaxStreams = 1, 2 })
@@ -222,6 +223,7 @@ func TestPollFailsIfItsSessionExpiredDuringTheWait(t *testing.T) {
 	}
 }
 
+// A long poll with the default (local) consistency returns a change even while the member knows no leader.
 func TestLocalPollNeedsNoLeader(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -345,8 +347,8 @@ func TestOnlyTheStartOfAWaitRenewsTheSession(t *testing.T) {
 			res := w.sendRequest(t.Context(), c.request, "Holt-Session: "+session)
 			defer res.Body.Close()
 			if early := <-duringWait; res.StatusCode != c.status || early == 0 || w.Renewed() != early {
-				t.Errorf("%+v: got status %d, with %d renewals before the wait and %d after it; want renewals only before it",
-					c, res.StatusCode, early, w.Renewed()-early)
+				t.Errorf("%s with the change %q returned %d, with %d renewals before the wait and %d after it; want %d, and renewals only before it",
+					c.request, c.change, res.StatusCode, early, w.Renewed()-early, c.status)
 			}
 		})
 	}

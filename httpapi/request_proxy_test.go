@@ -141,7 +141,7 @@ func TestRejectedBodyOfTwiceTheLimitKeepsTheConnection(t *testing.T) {
 		c := s.dial()
 		c.sendLines(request, "Host: localhost", "Content-Length: "+strconv.Itoa(len(body)), "")
 		if _, err := io.WriteString(c.Conn, body); err != nil {
-			t.Fatalf("sending the body of %s: %v", request, err)
+			t.Fatalf("sending the body of %q failed: %v, want the server to read all of it", request, err)
 		}
 		c.readResponse("PUT").is(status)
 		c.sendLines("GET /v1/limits HTTP/1.1", "Host: localhost", "")

@@ -96,7 +96,7 @@ func TestAnEmptyRequestBodyIsAcceptedInAnyFraming(t *testing.T) {
 			fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r%s\r\n%s", request, basic("root"), body)
 			res, err := http.ReadResponse(responses, nil)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("%s with %q: reading the response failed: %v, want the connection to stay usable", request, body, err)
 			}
 			text, err := io.ReadAll(res.Body)
 			if err != nil || (res.StatusCode < 300) != accepted {
@@ -135,6 +135,6 @@ func TestArrayOfOpsGetsAHintAboutTheBodyFormat(t *testing.T) {
 	s.client = s.unvalidatedClient()
 	p := s.do("POST /v1/txn"+withJSON(` [{"op":"create","path":"/a"}]`)).fails(400, wire.BadArguments)
 	if !strings.Contains(p.Detail, `must be an object such as {"ops":[`) || strings.Contains(p.Detail, "not valid JSON") {
-		t.Errorf("the detail is %q, want it to name the form of the body", p.Detail)
+		t.Errorf("the detail is %q, want it to name the form of the body and not to call the JSON invalid", p.Detail)
 	}
 }

@@ -72,6 +72,7 @@ func elements(slice reflect.Value) (all []reflect.Value) {
 	return all
 }
 
+// request.reset zeroes every field of the pooled request struct, except that the query may keep its emptied buffers.
 func TestResetClearsEveryFieldOfARequest(t *testing.T) {
 	req := new(request)
 	for field, value := range reflect.ValueOf(req).Elem().Fields() {

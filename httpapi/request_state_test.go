@@ -53,7 +53,7 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 	} {
 		c := read[wire.Children](s.do("GET /v1/children/dir?" + query).is(200))
 		if got := fmt.Sprint(c.Children, c.Offset, " ", c.Next); got != want {
-			t.Errorf("the listing with %q is %s, want %s", query, got, want)
+			t.Errorf("with %q, the children, offset and next are %q, want %q", query, got, want)
 		}
 	}
 	s.do("GET /v1/children/dir?offset=1&limit=2").is(200).has("Link", `</v1/children/dir?after=b2&limit=2>; rel="next"`)
@@ -222,12 +222,12 @@ func TestSnapshotDecodesToTheCurrentState(t *testing.T) {
 	a := s.do("GET /v1/snapshot").is(200).has("Holt-Zxid", "1").has("Content-Disposition", `attachment; filename="holt-1.snapshot"`)
 	state, err := znode.DecodeState(strings.NewReader(a.body))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("decoding the downloaded snapshot failed: %v, want a valid state", err)
 	}
 	want, _ := s.State()
 	var got, wanted bytes.Buffer
 	if state.Encode(&got) != nil || want.Encode(&wanted) != nil || !bytes.Equal(got.Bytes(), wanted.Bytes()) {
-		t.Error("the snapshot differs from the server's state")
+		t.Errorf("the snapshot encodes to %d bytes and the server's state to %d, want identical bytes", got.Len(), wanted.Len())
 	}
 	s.do("HEAD /v1/snapshot").is(200).wantBody("")
 }

@@ -183,10 +183,10 @@ func TestHealthAndStatusRoutes(t *testing.T) {
 	s.do("GET /readyz?verbose=false").is(200).wantBody("{\"ok\":true,\"checks\":[]}\n")
 	for _, query := range []string{"?verbose", "?verbose=", "?verbose=true"} {
 		if got := read[wire.Health](s.do("GET /readyz" + query).is(200)); len(got.Checks) != 2 || got.Checks[0].Name != "log" {
-			t.Errorf("/readyz has the checks %v, want 2, starting with log", got.Checks)
+			t.Errorf("/readyz%s has the checks %v, want 2, starting with log", query, got.Checks)
 		}
 		if got := read[wire.Health](s.do("GET /livez" + query).is(200)); len(got.Checks) != 1 {
-			t.Errorf("/livez has the checks %v, want 1", got.Checks)
+			t.Errorf("/livez%s has the checks %v, want 1", query, got.Checks)
 		}
 	}
 	s.Fail(apitest.Faults{NoLeader: true, Checks: []httpapi.Check{{Name: "log", OK: true, Live: true}, {Name: "leader", Detail: "there is none"}}})
@@ -206,7 +206,7 @@ func TestHealthAndStatusRoutes(t *testing.T) {
 		t.Errorf("the cluster is %+v, want no leader", c)
 	}
 	if l := read[wire.Limits](s.do("GET /v1/limits").is(200)); l.DataBytes != 1<<20 || l.WriteWaitMs != 10_000 || l.Requests != 4096 {
-		t.Errorf("the limits are %+v, want the defaults", l)
+		t.Errorf("the limits are %+v, want the defaults of 1 MiB of data, a write wait of 10s and 4096 requests", l)
 	}
 	if spec := s.do("GET /openapi.yaml").is(200).has("Content-Type", "application/yaml").body; !strings.HasPrefix(spec, "openapi: 3.1") {
 		t.Errorf("the spec begins with %.40q, want openapi: 3.1", spec)
@@ -261,7 +261,7 @@ func TestAnInternalErrorLeavesTheOutcomeUnknown(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Swallow: errors.New("a fault after the commit")})
 	if p := s.do("PUT /v1/znodes/a").fails(500, wire.Internal); p.Retryable || !strings.Contains(p.Detail, "may or may not") {
-		t.Errorf("the problem is %+v, want an unknown outcome", p)
+		t.Errorf("the problem is %+v, want it not to be retryable and to say that the write may or may not have been applied", p)
 	}
 	s.do("GET /v1/znodes/a").is(200)
 }
@@ -279,7 +279,7 @@ func TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader(t *testing.T) {
 		response, err := io.ReadAll(conn)
 		text := string(response)
 		if err != nil || !strings.HasPrefix(text, "HTTP/1.1 50") || !strings.Contains(text, "closed the sending side") || strings.Contains(text, "is no leader") {
-			t.Errorf("%s got %q and the error %v, want a 503 or 504 that names the closed connection", request, text, err)
+			t.Errorf("%s got %q and the error %v, want a 503 or 504 that names the closed connection and not a missing leader", request, text, err)
 		}
 	}
 }

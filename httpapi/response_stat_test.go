@@ -28,13 +28,13 @@ func TestZnodeHeadersAreTheSameOnEveryProtocol(t *testing.T) {
 		want := s.do("GET /v1/znodes/a").is(200).wantBody(data).has("Znode-Data-Length", fmt.Sprint(size)).header
 		want.Del("Date")
 		if len(want) != 19 {
-			t.Errorf("the response has %d headers, want 19: %v", len(want), want)
+			t.Errorf("with %d bytes of data, the response has %d headers, want 19: %v", size, len(want), want)
 		}
 		for _, version := range versions {
 			res, body := s.sendRequest(s.as(version, nil), "GET", "/v1/znodes/a", "")
 			res.Header.Del("Date")
 			if body != data || !maps.EqualFunc(res.Header, want, slices.Equal) {
-				t.Errorf("%s, %d bytes: got %d bytes and the headers %v, want %v", version, size, len(body), res.Header, want)
+				t.Errorf("GET over %s returned %d bytes and the headers %v, want the %d bytes of data and %v", version, len(body), res.Header, size, want)
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func TestZnodeHeadersDoNotLeakIntoOtherResponsesOnAConnection(t *testing.T) {
 	for _, want := range []string{`100 [] []`, `201 ["0.1"] [1]`, `400 [] []`, `304 ["0.1"] [1]`, `200 [] []`} {
 		res, err := http.ReadResponse(in, nil)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the next response failed: %v, want one with the status, ETag and czxid %s", err, want)
 		}
 		io.Copy(io.Discard, res.Body)
 		if got := fmt.Sprint(res.StatusCode, res.Header["Etag"], res.Header["Znode-Czxid"]); got != want {
@@ -79,7 +79,7 @@ func TestMiddlewareSeesZnodeHeaders(t *testing.T) {
 	defer server.Close()
 	res, err := server.Client().Get(server.URL + "/v1/znodes/")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("a read through the middleware failed: %v, want a response", err)
 	}
 	res.Body.Close()
 	if got := <-versions; got != "0" {

@@ -64,7 +64,7 @@ func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 			_, hint, _ := strings.Cut(p.Detail, wire.HTTPAdvice)
 			switch {
 			case p.Status < 400:
-				t.Errorf("%s succeeded, want an error", request)
+				t.Errorf("%s returned %+v, want a problem with an error status", request, p)
 			case !strings.Contains(hint, want), want == "" && hint != "", want != list && strings.Contains(hint, list):
 				t.Errorf("%s has the hint %q, want only one about %q", request, hint, want)
 			}

@@ -42,7 +42,7 @@ func TestDeferredOutputIsBoundedAndKeepsItsOrder(t *testing.T) {
 		}
 	}
 	if !errors.Is(err, errTooMuchDeferred) || !c.hasDeferred() {
-		t.Fatalf("the writes ended with %v, want %v", err, errTooMuchDeferred)
+		t.Fatalf("the writes ended with %v and hasDeferred() = %t, want %v and true", err, c.hasDeferred(), errTooMuchDeferred)
 	}
 	received := make(chan []byte)
 	go func() {
@@ -52,6 +52,6 @@ func TestDeferredOutputIsBoundedAndKeepsItsOrder(t *testing.T) {
 	err = c.endDeferring(time.Minute)
 	c.Close()
 	if got := <-received; err != nil || !bytes.Equal(got, sent) {
-		t.Errorf("endDeferring() = %v, and the client received %d bytes; want nil and the %d bytes that were written", err, len(got), len(sent))
+		t.Errorf("endDeferring() = %v, and the client received %d bytes; want nil and the %d written bytes in the same order", err, len(got), len(sent))
 	}
 }

@@ -118,7 +118,7 @@ func (s *secured) sendRequest(c *http.Client, method, target, body string) (*htt
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("reading the response to %s %s failed: %v, want a complete body", method, target, err)
 	}
 	return res, string(b)
 }
@@ -134,7 +134,7 @@ func TestACertificateIsAnIdentity(t *testing.T) {
 		}
 		path := fmt.Sprintf("/v1/znodes/bobs%d", i)
 		if res, text := s.sendRequest(bob, "PUT", path+"?acl=auth::cdrwa", "x"); res.StatusCode != http.StatusCreated {
-			t.Fatalf("the PUT returned %s, want 201: %s", res.Status, text)
+			t.Fatalf("the PUT over %s returned %s, want 201: %s", version, res.Status, text)
 		}
 		for c, want := range map[*http.Client]int{bob: http.StatusOK, ann: http.StatusForbidden, s.as(version, nil): http.StatusForbidden} {
 			if res, text := s.sendRequest(c, "GET", path, ""); res.StatusCode != want {
@@ -178,7 +178,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 		s.sendRequest(c, "PUT", path, "one")
 		res, err := c.Get("https://" + s.at + strings.Replace(path, "znodes", "watch", 1))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s: opening a watch failed: %v, want a stream", version, err)
 		}
 		defer res.Body.Close()
 		events := bufio.NewReader(res.Body)
@@ -199,7 +199,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 		r.Header.Set("Content-Type", "application/x-ndjson")
 		pipe, err := c.Do(r)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s: opening a pipeline failed: %v, want a response before its body ends", version, err)
 		}
 		defer pipe.Body.Close()
 		answers := bufio.NewReader(pipe.Body)
@@ -234,7 +234,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 		}
 		out.Close()
 		if _, err := io.Copy(io.Discard, answers); err != nil {
-			t.Errorf("%s: reading to the end of the pipeline: %v", version, err)
+			t.Errorf("%s: reading the rest of the pipeline failed: %v, want it to end cleanly", version, err)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func TestTLSPortRejectsPlaintextAndMalformedHTTPWithProblems(t *testing.T) {
 	s := startSecured(t, false)
 	res, err := http.Get("http://" + s.at + "/v1/znodes/")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("a plaintext request to the TLS port failed: %v, want a 421 response", err)
 	}
 	defer res.Body.Close()
 	text, _ := io.ReadAll(res.Body)
@@ -280,7 +280,7 @@ func TestOptionalTLSServesBothSchemesDuringCertificateRotation(t *testing.T) {
 				for n := 0; ; n++ {
 					res, err := c.Get(scheme + "://" + s.at + "/v1/limits")
 					if err != nil {
-						t.Errorf("a request over %s failed: %v", scheme, err)
+						t.Errorf("a request over %s failed during the rotation: %v, want 200", scheme, err)
 						return
 					}
 					io.Copy(io.Discard, res.Body)
@@ -303,7 +303,7 @@ func TestOptionalTLSServesBothSchemesDuringCertificateRotation(t *testing.T) {
 	for range 20 {
 		s.renew()
 		before := done.Load()
-		eventually(t, "more requests", func() bool { return done.Load() > before+8 })
+		eventually(t, "more requests have succeeded after the certificate was replaced", func() bool { return done.Load() > before+8 })
 	}
 	close(stop)
 	all.Wait()

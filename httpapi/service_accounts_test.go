@@ -56,7 +56,7 @@ func TestTheUseOfATokenIsReplicatedAboutOnceAMinute(t *testing.T) {
 			t.Errorf("ten minutes of requests made %d proposals, want at most 10", n)
 		}
 		if lag := sinceRecordedUse(); lag > service.TokenUsePrecision+2*service.TokenUseInterval {
-			t.Errorf("the recorded use is %s old, want about a minute at most", lag)
+			t.Errorf("the recorded use is %s old, want at most %s", lag, service.TokenUsePrecision+2*service.TokenUseInterval)
 		}
 
 		time.Sleep(2 * service.TokenUseInterval)

@@ -49,7 +49,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	pipeline.Add(0, 0, "", []znode.Op{znode.CreateOp(znode.MustPath("/late"), "", znode.Ephemeral)})
 	second, err := s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Millisecond, nil)
 	if err != nil || second.Timeout != service.DefaultMinSessionTimeout.Milliseconds() {
-		t.Fatalf("TakeOverSession() = %+v, %v, want the minimum timeout", second, err)
+		t.Fatalf("TakeOverSession() = %+v, %v, want success with the minimum timeout of %v", second, err, service.DefaultMinSessionTimeout)
 	}
 	pipeline.Close(nil)
 	pipeline.Run()

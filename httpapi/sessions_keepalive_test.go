@@ -22,7 +22,7 @@ func TestBulkKeepaliveReturnsAResultForEachSession(t *testing.T) {
 		}
 		for _, i := range []int{0, 3} {
 			if r := results[i]; r.ID != alive.ID || r.Kept == nil || r.TimeoutMs != 10_000 || r.ExpiresInMs != 10_000 || r.Code != "" {
-				t.Errorf("the live session has the result %+v, want a renewal for 10s", r)
+				t.Errorf("result %d, for the live session, is %+v with the lease %+v, want a renewal for 10s", i, r, r.Kept)
 			}
 		}
 		for i, reason := range map[int]string{1: "closed", 2: "unknown"} {
@@ -40,7 +40,7 @@ func TestBulkKeepaliveReturnsAResultForEachSession(t *testing.T) {
 	for line := range strings.Lines(a.body) {
 		var r wire.KeepaliveResult
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
-			t.Fatal(err)
+			t.Fatalf("decoding the line %q of the NDJSON response: %v", line, err)
 		}
 		results = append(results, r)
 	}

@@ -65,7 +65,7 @@ func TestSessionRoutesDoNotOverstateALease(t *testing.T) {
 			defer res.Body.Close()
 			body, err := io.ReadAll(res.Body)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("reading the response to %s failed: %v, want a complete body", request, err)
 			}
 			got := read[struct {
 				wire.Kept

@@ -44,7 +44,8 @@ func TestSessionReportsItsNameAndAddress(t *testing.T) {
 	entry := read[wire.Lock](s.do("GET /v1/locks/a").is(200)).Holders[0]
 	for _, got := range [][2]string{{one.Name, one.From}, {row.Name, row.From}, {entry.Name, entry.From}} {
 		if got != [2]string{`büro "7"`, "127.0.0.1"} {
-			t.Errorf("the name and address are %q, want büro \"7\" and 127.0.0.1", got)
+			t.Errorf("got the name and address %q, want büro \"7\" and 127.0.0.1 in each of the session %+v, its row %+v and its lock entry %+v",
+				got, one, row, entry)
 		}
 	}
 	before := s.bytes()

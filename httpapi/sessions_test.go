@@ -39,7 +39,7 @@ func ownerOf(t *testing.T, o wire.SessionOpened) znode.Owner {
 	t.Helper()
 	owner, ok := znode.ParseOwner(o.Owner)
 	if !ok {
-		t.Fatalf("ParseOwner(%q) failed", o.Owner)
+		t.Fatalf("ParseOwner(%q) failed, want the public name of a session", o.Owner)
 	}
 	return owner
 }
@@ -78,12 +78,12 @@ func TestSessionLifecycle(t *testing.T) {
 		got := read[wire.Session](s.do("GET /v1/sessions/"+name).is(200).has("Holt-Zxid", "5"))
 		if got.Owner != "s1" || got.TimeoutMs != 10_000 || got.ExpiresInMs == nil || *got.ExpiresInMs != 10_000 || got.Opened != 1 ||
 			fmt.Sprint(got.Ephemerals) != "[/a/e]" || fmt.Sprint(got.Watches) != "[{/a children}]" {
-			t.Errorf("GET of session %q returned %+v, want s1 with 10s remaining, the ephemeral /a/e and a children watch on /a", name, got)
+			t.Errorf("GET of session %q returned %+v, want s1, opened at zxid 1, with 10s remaining, the ephemeral /a/e and a children watch on /a", name, got)
 		}
 		s.do("HEAD /v1/sessions/" + name).is(200).wantBody("")
 	}
 	if s.Renewed() != renewed {
-		t.Error("inspecting the session renewed it")
+		t.Errorf("inspecting the session renewed it %d times, want 0", s.Renewed()-renewed)
 	}
 	s.do("DELETE /v1/sessions/"+o.ID).is(204).has("Holt-Zxid", "6")
 	s.do("GET /v1/znodes/a/e").fails(404, wire.NoNode)
@@ -296,7 +296,7 @@ func TestLaggingMemberAsksTheLeaderAboutUnknownSessions(t *testing.T) {
 	s.Fail(apitest.Faults{Old: old})
 	for _, name := range []string{o.ID, o.Owner} {
 		if got := read[wire.Session](s.do("GET /v1/sessions/"+name).is(200).has("Holt-Zxid", "1")); got.Owner != o.Owner {
-			t.Errorf("GET returned %+v, want session %s", got, o.Owner)
+			t.Errorf("GET of session %q on the lagging member returned %+v, want session %s", name, got, o.Owner)
 		}
 	}
 	before := s.Renewed()

@@ -57,6 +57,7 @@ func TestRestoreReplacesTheTree(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nIf-Match: "+tag+"\n\nlost").fails(412, wire.BadVersion)
 }
 
+// PUT /v1/snapshot succeeds without the parameter replace=true if the tree contains only the root.
 func TestRestoreIntoAnEmptyTreeNeedsNoReplace(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
@@ -193,7 +194,7 @@ func TestRestoreWakesPollsAndKillsSessions(t *testing.T) {
 	go func() { events <- s.do("GET /v1/sessions/" + opened.ID + "/events") }()
 	eventually(t, "the session has a stream", func() bool { n, _ := s.Hub.Streams(); return n == before+1 })
 	if _, err := s.Restore(t.Context(), backup, true); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a restore during a long poll and a session's stream failed: %v, want it to succeed", err)
 	}
 	s.awaitPoll(held).is(200).wantBody("old")
 	if a := (<-events).is(200); !strings.Contains(a.body, `"state":"killed"`) {
@@ -215,7 +216,7 @@ func (s *server) sendHalf(backup string, then func()) string {
 	then()
 	b, err := io.ReadAll(conn)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("after half of a backup, read %q and then %v, want a response and a closed connection", b, err)
 	}
 	return string(b)
 }
@@ -254,7 +255,7 @@ func TestAClusterThatAwaitsDataServesOnlyItsAdministration(t *testing.T) {
 	wantRefused("GET /v1/znodes/", "PUT /v1/znodes/a", "GET /v1/children/", "GET /v1/tree/", "GET /v1/watch/", "GET /v1/locks",
 		"POST /v1/sessions", "POST /v1/sync", "POST /v1/sessions/"+strings.Repeat("a", 32)+"/keepalive", lostToken)
 	if body := s.do("GET /v1/watch/?initial=true" + eventSourceHeaders).is(200).body; !strings.Contains(body, "awaiting data") || strings.Contains(body, "event:") {
-		t.Errorf("an EventSource received %q, want only the reason", body)
+		t.Errorf("an EventSource received %q, want the reason \"awaiting data\" and no event", body)
 	}
 
 	s.Fail(apitest.Faults{State: command.ErrBehind}) // These requests wait for a member that is starting.

@@ -37,7 +37,7 @@ func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	encodings := 0
 	for _, c := range []*claim{first, shares} {
 		if b := c.share.encoded(func() []byte { encodings++; return []byte("x") }); string(b) != "x" || encodings != 1 {
-			t.Errorf("encoded() = %q after %d encodings, want x after 1", b, encodings)
+			t.Errorf("encoded() = %q after %d encodings, want x after 1, because both claims share the message", b, encodings)
 		}
 	}
 	r.release(limit, first)
@@ -46,7 +46,8 @@ func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	}
 	r.release(limit, shares)
 	if !isGranted(second) || !isGranted(small) || isGranted(huge) || !isGranted(sharesSecond) || r.used != 6 {
-		t.Errorf("granted: second %t, small %t, huge %t, sharesSecond %t, with %d units used; want all except huge, and 6", isGranted(second), isGranted(small), isGranted(huge), isGranted(sharesSecond), r.used)
+		t.Errorf("granted: second %t, small %t, huge %t, sharesSecond %t, with %d units used; want all except huge, and 6",
+			isGranted(second), isGranted(small), isGranted(huge), isGranted(sharesSecond), r.used)
 	}
 	later := r.acquire(client, limit, 1, nil)
 	if isGranted(later) {

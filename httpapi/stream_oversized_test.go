@@ -21,7 +21,7 @@ func TestAnOversizedWatchMessageIsReplacedByAReset(t *testing.T) {
 		defer conn.Close()
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the response to the watch failed: %v, want a stream", err)
 		}
 		events := &eventReader{r: bufio.NewReader(res.Body)}
 		expect := func(name string) {

@@ -62,7 +62,7 @@ func TestResumedStreamMissesNoEvents(t *testing.T) {
 	<-wrote
 	for i, g := range got {
 		if want := steady.next().String(); g != want {
-			t.Fatalf("message %d is\n%s\nwant\n%s", i, g, want)
+			t.Fatalf("message %d of the reconnecting client is\n%s\nwant that of the connected client:\n%s", i, g, want)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestResumedStreamMissesNoEvents(t *testing.T) {
 func parseID(t *testing.T, id string) (z znode.Zxid) {
 	t.Helper()
 	if _, err := fmt.Sscan(id, (*uint64)(&z)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("parsing the event ID %q: %v, want a zxid", id, err)
 	}
 	return z
 }
@@ -93,7 +93,7 @@ func (v view) take(t *testing.T, e sseEvent) (z znode.Zxid) {
 	t.Helper()
 	var b block
 	if err := json.Unmarshal([]byte(e.data), &b); err != nil {
-		t.Fatal(err)
+		t.Fatalf("decoding the event %s: %v", e, err)
 	}
 	if e.name == "state" {
 		v[b.Path] = b.Data
@@ -153,7 +153,7 @@ func TestInitialStatePlusEventsEqualsTheTree(t *testing.T) {
 			}
 			<-wrote
 			if now, _ := w.State(); !v.is(now) {
-				t.Errorf("the client's copy %v differs from the tree", v)
+				t.Errorf("the client's copy is %v, want the subtree /t:\n%s", v, shape(now, "/t"))
 			}
 		})
 	}
@@ -308,7 +308,7 @@ func TestEveryBlockOfAStreamHasData(t *testing.T) {
 	// This stream has a comment and two retry fields, which some libraries would deliver as empty messages.
 	for block := range strings.SplitSeq(strings.TrimSpace(string(body)), "\n\n") {
 		if !strings.Contains(block, "data: ") {
-			t.Errorf("the block %q has no data", block)
+			t.Errorf("the stream has the block %q, want a data field in every block", block)
 		}
 	}
 }

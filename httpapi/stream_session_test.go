@@ -103,7 +103,7 @@ func TestSessionStreamOnALaggingMember(t *testing.T) {
 		res := w.sendRequest(t.Context(), events(tt.id))
 		res.Body.Close()
 		if res.StatusCode != tt.status {
-			t.Errorf("with the faults %+v, the stream returned %d, want %d", tt.faults, res.StatusCode, tt.status)
+			t.Errorf("with the faults %+v, the stream of session %s returned %d, want %d", tt.faults, tt.id, res.StatusCode, tt.status)
 		}
 	}
 	// The end of the session is reported even to a stream that resumes after it.
@@ -169,7 +169,7 @@ func TestFlushedWaitsForAStuckStreamOnlyUntilItIsDisconnected(t *testing.T) {
 		stuck := w.rawWatch(events(id))
 		synctest.Wait()
 		if waited := flushed(w.do("set /a 1")); waited.Round(time.Second) != httpapi.DefaultStreamWriteTimeout {
-			t.Errorf("Flushed() took %s with a stuck stream, want the write timeout", waited)
+			t.Errorf("Flushed() took %s with a stuck stream, want the write timeout of %s", waited, httpapi.DefaultStreamWriteTimeout)
 		}
 		if waited := flushed(w.do("set /a 2")); waited != 0 {
 			t.Errorf("Flushed() took %s after the stuck stream was disconnected, want 0", waited)

@@ -29,13 +29,13 @@ func TestALaggingStreamIsLiveAgainRightAfterItsStateIsResent(t *testing.T) {
 		synctest.Wait()
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the response to the lagging watch failed: %v, want a stream", err)
 		}
 		e := &eventReader{r: bufio.NewReader(res.Body)}
 		for opens := 0; opens < 2; {
 			next, err := e.next()
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("the lagging stream ended with %v after %d open events, want 2", err, opens)
 			}
 			if next.name == "open" {
 				opens++
@@ -82,12 +82,12 @@ func TestLargeMessagesWaitForBufferSpace(t *testing.T) {
 			defer conn.Close()
 			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("reading the response to watch %d failed: %v, want a stream", given+waiting, err)
 			}
 			for lines := bufio.NewReader(res.Body); ; {
 				line, err := lines.ReadString('\n')
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("stream %d ended with %v, want a message or a comment about buffer space", given+waiting, err)
 				}
 				if strings.HasPrefix(line, ": waiting for buffer space") {
 					waiting++
@@ -122,7 +122,7 @@ func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 				defer conn.Close()
 				res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("%s data, shutdown = %t: reading the response failed: %v, want a stream", name, stops, err)
 				}
 				if stops {
 					w.api.EndStreams()
@@ -135,7 +135,7 @@ func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 						break
 					}
 					if next.name != "state" {
-						t.Fatalf("%s: after %d znodes, got %s, want only state events", name, states, next)
+						t.Fatalf("%s data, shutdown = %t: after %d znodes, got %s, want the stream to end during the state events", name, stops, states, next)
 					}
 					time.Sleep(time.Second)
 				}

@@ -145,7 +145,7 @@ func TestWatchRefusals(t *testing.T) {
 		t.Run(fmt.Sprintf("%.60s", tt.target), func(t *testing.T) {
 			p := w.do("GET "+tt.target).fails(tt.status, tt.code)
 			if tt.status == 413 && (*p.Limit != httpapi.MaxWatchPaths || *p.Size != httpapi.MaxWatchPaths+1) {
-				t.Errorf("the problem has limit %d and size %d, want MaxWatchPaths and one more", *p.Limit, *p.Size)
+				t.Errorf("the problem has limit %d and size %d, want %d and %d", *p.Limit, *p.Size, httpapi.MaxWatchPaths, httpapi.MaxWatchPaths+1)
 			}
 		})
 	}
@@ -237,7 +237,7 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 	for _, target := range []string{"/v1/watch?skip_unreadable=true&recursive=true&path=/plain&path=/vault/" + secretMarker, "/v1/watch/vault/" + secretMarker + "?skip_unreadable=true", "/v1/sessions/" + session.ID + "/events"} {
 		res, err := s.unvalidatedClient().Get("http://" + s.addr + target)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("opening %s failed: %v, want a stream", target, err)
 		}
 		defer res.Body.Close()
 		bodies = append(bodies, res.Body)
@@ -255,7 +255,7 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 		"GET /v1/streams?limit=2" + basic("ann"): "3 [/plain /vault/hush] true@127.0.0.1 [/vault/hush] false@127.0.0.1",
 	} {
 		if got := describe(request); got != want {
-			t.Errorf("%s: the listed streams are %s, want %s", request, got, want)
+			t.Errorf("%q: the count and the streams (paths, recursive, owner@address) are %s, want %s", request, got, want)
 		}
 	}
 	for _, body := range bodies {

@@ -108,6 +108,8 @@ func TestShutdownEndsStreamsWithABookmark(t *testing.T) {
 	})
 }
 
+// When the watch.Hub that distributes events is closed, an open stream ends with a bookmark, and a new one ends without
+// events.
 func TestStreamsEndCleanlyWhenTheHubCloses(t *testing.T) {
 	w := newStreamServer(t, nil)
 	c := w.watch("/v1/watch/a")
@@ -149,7 +151,7 @@ func TestStuckStreamClientsAreDisconnected(t *testing.T) {
 			}
 		}
 		if after := <-cut; after < httpapi.DefaultStreamWriteTimeout || after > httpapi.DefaultStreamWriteTimeout+5*time.Second {
-			t.Errorf("the slow client was disconnected after %s, want up to 5s after the write timeout", after)
+			t.Errorf("the slow client was disconnected after %s, want up to 5s after the write timeout of %s", after, httpapi.DefaultStreamWriteTimeout)
 		}
 		for _, c := range []net.Conn{silent, late} {
 			if rest, err := io.ReadAll(c); strings.Contains(string(rest), "0\r\n\r\n") {
@@ -169,7 +171,7 @@ func readUntil(t *testing.T, r io.Reader, want string) string {
 	one := make([]byte, 1)
 	for !strings.Contains(got.String(), want) {
 		if _, err := r.Read(one); err != nil {
-			t.Fatalf("got %v after reading %q, want %q", err, got.String(), want)
+			t.Fatalf("the stream ended with %v after %q, want it to contain %q", err, got.String(), want)
 		}
 		got.Write(one)
 	}
@@ -199,24 +201,24 @@ func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 			synctest.Wait()
 			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("query %q: reading the response failed: %v, want a stream", tt.query, err)
 			}
 			e := &eventReader{r: bufio.NewReader(res.Body)}
 			var got []sseEvent
 			for len(got) == 0 || got[len(got)-1].name != "reset" {
 				next, err := e.next()
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("query %q: the stream ended with %v after %d events, want a reset", tt.query, err, len(got))
 				}
 				got = append(got, next)
 			}
 			now, _ := w.State()
 			if want := reset(now.Zxid, tt.withID, "lagged", "NodeDataChanged /a"); got[len(got)-1].String() != want {
-				t.Errorf("the stream sent %s, want %s", got[len(got)-1], want)
+				t.Errorf("query %q: the stream sent %s, want %s", tt.query, got[len(got)-1], want)
 			}
 			for i, z := len(got)-2, first+62; got[i].name == "message"; i, z = i-1, z-1 {
 				if want := message(z+1, "NodeDataChanged /a"); got[i].String() != want {
-					t.Fatalf("the stream sent %s, want %s", got[i], want)
+					t.Fatalf("query %q: event %d is %s, want %s", tt.query, i, got[i], want)
 				}
 			}
 			if tt.query != "" {
@@ -225,13 +227,14 @@ func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 				}
 			}
 			if next, err := e.next(); err != nil || next.String() != mark("open", now.Zxid) {
-				t.Errorf("the stream sent %s, %v, want an open event at zxid %d", next, err, now.Zxid)
+				t.Errorf("query %q: the stream sent %s, %v, want an open event at zxid %d", tt.query, next, err, now.Zxid)
 			}
 			_ = conn.Close()
 		}
 	})
 }
 
+// A write that is applied while a stream is sending a reset event arrives as a message event after the open event.
 func TestChangeDuringAResetFollowsAsANormalMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
@@ -243,7 +246,7 @@ func TestChangeDuringAResetFollowsAsANormalMessage(t *testing.T) {
 		w.do("set /a 1")
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the response to the watch failed: %v, want a stream", err)
 		}
 		e := &eventReader{r: bufio.NewReader(res.Body)}
 		for _, want := range []string{
@@ -303,7 +306,7 @@ func TestManyIdleStreams(t *testing.T) {
 		for got := ""; !strings.Contains(got, "event: open"); {
 			n, err := conns[i].Read(buf)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("idle stream %d ended with %v after %q, want an open event", i, err, got)
 			}
 			got += string(buf[:n])
 		}

@@ -29,7 +29,7 @@ func openRawStream(t *testing.T, conn net.Conn) *eventReader {
 	}
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the response to the watch failed: %v, want a stream", err)
 	}
 	events := &eventReader{r: bufio.NewReader(res.Body)}
 	if e, err := events.next(); err != nil || e.name != "open" {
@@ -127,7 +127,7 @@ func TestAStalledStreamDelaysNoOtherAndLaterReceivesEveryMessage(t *testing.T) {
 func checkStalledStreamCatchesUp(t *testing.T, _ *streamServer, stalled *eventReader, sent []string) {
 	for i, want := range sent {
 		if got, err := stalled.next(); err != nil || got.String() != want {
-			t.Fatalf("message %d is %.80s, %v; want %.80s", i, got, err, want)
+			t.Fatalf("message %d of the stalled stream is %.80s, %v; want %.80s", i, got, err, want)
 		}
 	}
 }
@@ -193,10 +193,10 @@ func TestAnHTTP10StreamReceivesNoChunks(t *testing.T) {
 	for _, op := range []string{"create /a", "delete /a", "create /a"} {
 		w.do(op)
 		if line, err := events.r.ReadString('\n'); err != nil || !strings.HasPrefix(line, "id: ") {
-			t.Fatalf("the event begins with %q, %v, want an id field and no chunk header", line, err)
+			t.Fatalf("the event for %q begins with %q, %v, want an id field and no chunk header", op, line, err)
 		}
 		if _, err := events.next(); err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the rest of the event for %q failed: %v, want a complete event", op, err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func BenchmarkTreeLine(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := parseTreeLine(line, 1<<20, false); err != nil {
-			b.Fatal(err)
+			b.Fatalf("parseTreeLine() failed: %v, want the line to be valid", err)
 		}
 	}
 }

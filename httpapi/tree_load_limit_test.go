@@ -44,7 +44,7 @@ func TestAClientThatIsStillSendingLearnsWhyItsLoadFailed(t *testing.T) {
 				t.Fatalf("a value of %d bytes: got the response %+v and the error %v, want 413", dataBytes, res, err)
 			}
 			if err := <-sent; err != nil {
-				t.Errorf("a value of %d bytes: sending the body failed: %v", dataBytes, err)
+				t.Errorf("a value of %d bytes: sending the body failed: %v, want the server to read all of it", dataBytes, err)
 			}
 		})
 	}

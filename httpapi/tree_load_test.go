@@ -107,7 +107,7 @@ func TestImportTargets(t *testing.T) {
 	s := start(t)
 	p := s.do(put("/no/parent", leaf("/a", ""), leaf("/a/b", ""))).fails(404, wire.NoNode)
 	if p.Path != "/no" || p.Loaded == nil || counts(p.Loaded) != "0 0 0 0 0 0" || *p.Line != 1 {
-		t.Errorf("got the problem %+v, want one for /no at line 1 with nothing imported", p)
+		t.Errorf("the problem has the path %q, line %d and counts %+v, want /no, line 1 and nothing imported", p.Path, or(p.Line, -1), p.Loaded)
 	}
 	s.do(put("/made/for/it?parents=true", leaf("/a", ""), leaf("/a/b", ""))).wantImportCounts("2 0 0 0 0 2")
 	s.do("HEAD /v1/znodes/made/for/it/b").is(200)
@@ -195,7 +195,7 @@ func TestImportStopsAtAnInvalidLine(t *testing.T) {
 				t.Errorf("the detail is %q, want it to name line 2 and to contain %q", p.Detail, c.wantDetail)
 			}
 			if p.Line == nil || *p.Line != 2 || p.Loaded == nil || counts(p.Loaded) != "1 0 0 0 0 1" || p.Zxid != 1 {
-				t.Errorf("the problem has line %v, counts %+v and zxid %d, want line 2, one znode created and zxid 1", p.Line, p.Loaded, p.Zxid)
+				t.Errorf("the problem has line %d, counts %+v and zxid %d, want line 2, one znode created and zxid 1", or(p.Line, -1), p.Loaded, p.Zxid)
 			}
 			if got := shape(s.state(), "/x"); got != " persistent 0 0 \"good\"\n" {
 				t.Errorf("the subtree is %q, want only the first line's znode", got)
@@ -271,7 +271,7 @@ func TestInterruptedImportCanBeRepeated(t *testing.T) {
 	})
 	s.do(put("/copy", exported)).wantImportCounts(fmt.Sprintf("%d 0 %d 0 0 2001", 2001-loaded, loaded))
 	if shape(s.state(), "/copy") != shape(s.state(), "/app") {
-		t.Error("the copy differs from the original")
+		t.Error("after the repeated import, /copy differs from /app, want an exact copy")
 	}
 }
 
@@ -313,7 +313,7 @@ func TestImportRetriesTransientErrors(t *testing.T) {
 	s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	p := s.do(put("/y", leaf("/a", ""), leaf("/a/b", ""))).fails(504, wire.OutcomeUnknown)
 	if counts(p.Loaded) != "0 0 0 0 0 0" || *p.Line != 1 {
-		t.Errorf("the problem has the counts %+v, want all 0, at line 1", p.Loaded)
+		t.Errorf("the problem has the counts %+v at line %d, want all 0 at line 1", p.Loaded, or(p.Line, -1))
 	}
 	s.Fail(apitest.Faults{})
 	s.do(put("/y", leaf("/a", ""), leaf("/a/b", ""))).wantImportCounts("0 0 2 0 0 2")

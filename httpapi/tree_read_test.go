@@ -211,7 +211,7 @@ func TestExportIsConsistentDuringWrites(t *testing.T) {
 	then := s.state()
 	res, err := s.unvalidatedClient().Get("http://" + s.addr + "/v1/tree?include=data")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("starting the export failed: %v, want a response", err)
 	}
 	defer res.Body.Close()
 	r := bufio.NewReader(res.Body)
@@ -219,11 +219,11 @@ func TestExportIsConsistentDuringWrites(t *testing.T) {
 	for n := range then.Tree.Subtree(znode.Root) {
 		text, err := r.ReadBytes('\n')
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("the export ended with %v after %d lines, want a line for %s", err, lines, n.Path())
 		}
 		var l wire.TreeLine
 		if err := json.Unmarshal(text, &l); err != nil {
-			t.Fatal(err)
+			t.Fatalf("decoding line %d of the export, %q: %v", lines, text, err)
 		}
 		if l.Path != n.Path().String() || *l.Data != n.Data() || l.Stat.Mzxid > uint64(then.Zxid) || l.Stat.Version != n.Version() {
 			t.Fatalf("line %d is %s, want %s as of zxid %d", lines, text, n.Path(), then.Zxid)
@@ -276,7 +276,7 @@ func TestShutdownAbortsExports(t *testing.T) {
 	createChildren(s, 40, 1<<20)
 	res, err := s.unvalidatedClient().Get("http://" + s.addr + "/v1/tree/app?include=data")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("starting the export failed: %v, want a response", err)
 	}
 	defer res.Body.Close()
 	s.api.EndStreams()
@@ -294,7 +294,7 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 	for range limits.MaxTreeReads {
 		c := s.raw("GET /v1/tree/app?include=data")
 		if _, err := c.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the first byte of export %d failed: %v, want a response", len(open), err)
 		}
 		open = append(open, c)
 	}

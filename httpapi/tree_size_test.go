@@ -80,7 +80,7 @@ func (s *server) load(n, bytes int) *heapSampler {
 	}
 	res, err := s.unvalidatedClient().Do(r)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("importing %d znodes failed: %v, want a response", n, err)
 	}
 	defer res.Body.Close()
 	b, _ := io.ReadAll(res.Body)
@@ -93,12 +93,12 @@ func (s *server) export(size int) (znodes int, m *heapSampler) {
 	s.t.Helper()
 	res, err := s.unvalidatedClient().Get("http://" + s.addr + "/v1/tree/l?include=data")
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("starting the export of /l failed: %v, want a response", err)
 	}
 	defer res.Body.Close()
 	m = &heapSampler{Reader: res.Body, size: size}
 	if _, err := io.Copy(io.Discard, m); err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("reading the export of /l failed: %v, want it to be complete", err)
 	}
 	znodes, _ = strconv.Atoi(res.Trailer.Get("Holt-Znodes"))
 	return znodes, m
@@ -113,7 +113,7 @@ func TestImportAndExportUseBoundedMemory(t *testing.T) {
 	// Garbage from other tests may be freed meanwhile, but the state is at least as large as its data.
 	peak, state := loaded.grown(before), max(heap(), before+n*bytes)-before
 	if loaded.peak.Load() == 0 || peak > state+slack {
-		t.Errorf("the import grew the heap by %d bytes for a state of %d, want at most %d more", peak, state, slack)
+		t.Errorf("the import grew the heap by %d bytes for a state of %d (sampled peak: %d), want a sample and at most %d more", peak, state, loaded.peak.Load(), slack)
 	}
 	before = heap()
 	got, export := s.export(n * bytes)
@@ -121,7 +121,7 @@ func TestImportAndExportUseBoundedMemory(t *testing.T) {
 		t.Errorf("exported %d znodes, want %d", got, n)
 	}
 	if peak := export.grown(before); export.peak.Load() == 0 || peak > slack {
-		t.Errorf("exporting %d bytes grew the heap by %d, want at most %d", n*bytes, peak, slack)
+		t.Errorf("exporting %d bytes grew the heap by %d (sampled peak: %d), want a sample and at most %d", n*bytes, peak, export.peak.Load(), slack)
 	}
 	t.Logf("the import grew the heap by %d bytes for a state of %d, and the export by %d", peak, state, export.grown(before))
 }

@@ -106,15 +106,15 @@ func TestExportAndImportWorkOverHTTP2(t *testing.T) {
 		}
 		res, err := client.Do(r)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s %s over HTTP/2 failed: %v, want a response", method, target, err)
 		}
 		defer res.Body.Close()
 		b, err := io.ReadAll(res.Body)
 		if err != nil || res.ProtoMajor != 2 {
-			t.Fatalf("read the response over %s with the error %v, want HTTP/2 and none", res.Proto, err)
+			t.Fatalf("%s %s: read the response over %s with the error %v, want HTTP/2 and none", method, target, res.Proto, err)
 		}
 		if got := res.Trailer.Get("Holt-Znodes"); method == "GET" && got != strconv.Itoa(strings.Count(string(b), "\n")) {
-			t.Errorf("the trailer Holt-Znodes is %q, want the number of lines", got)
+			t.Errorf("the trailer Holt-Znodes is %q, want the number of lines, %d", got, strings.Count(string(b), "\n"))
 		}
 		return testResponse{t, method + " " + target, res.StatusCode, res.Header, string(b)}
 	}

@@ -38,7 +38,7 @@ func TestOneOfFourPipelinedTransactionsSucceeds(t *testing.T) {
 			for _, l := range lines[1:] {
 				if l.Code != wire.NodeExists || l.Status != 409 || l.Path != "/dup" || or(l.Failed, -1) != 1 || l.Zxid != 1 ||
 					string(l.Results) != `[{"code":"ok"},{"code":"node_exists"}]` {
-					t.Errorf("a later transaction returned %s, want node_exists for op 1 at /dup, at zxid 1", l.raw)
+					t.Errorf("a later transaction returned %s, want 409 with op 0 ok and node_exists for op 1 at /dup, at zxid 1", l.raw)
 				}
 			}
 			got := read[wire.Children](s.do("GET /v1/children").is(200))
@@ -105,7 +105,7 @@ func TestTransactionsOfSeveralOps(t *testing.T) {
 				for l := range strings.Lines(s.do("GET /v1/tree").is(200).body) {
 					var z wire.TreeLine
 					if err := json.Unmarshal([]byte(l), &z); err != nil {
-						t.Fatal(err)
+						t.Fatalf("pipelined = %v: decoding the line %q of the export: %v", pipelined, l, err)
 					}
 					if z.Path != "/" {
 						paths = append(paths, fmt.Sprint(z.Path, "@", z.Stat.Version))
@@ -147,7 +147,7 @@ func TestATransactionFiresItsWatchesInOneMessage(t *testing.T) {
 		t.Helper()
 		res, err := w.clients.Post("http://localhost/v1/txn", "application/json", strings.NewReader(`{"ops":[`+strings.Join(opsOf(text), ",")+`]}`))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("posting the transaction %q failed: %v, want status %d", text, err, status)
 		}
 		if _ = res.Body.Close(); res.StatusCode != status {
 			t.Errorf("the transaction %q returned %s, want %d", text, res.Status, status)
@@ -198,7 +198,7 @@ func TestPipelinedReadsFailIndependently(t *testing.T) {
 	}
 	p := s.do(txn(append([]string{`{"op":"set","path":"/a","data":"y"}`}, reads...)...)).fails(404, wire.NoNode)
 	if *p.Failed != 2 || p.Path != "/none" {
-		t.Errorf("the transaction returned %+v, want op 2 to fail for /none", p)
+		t.Errorf("the transaction failed at op %d for %q, want op 2 for /none", or(p.Failed, -1), p.Path)
 	}
 	s.do("GET /v1/znodes/a").wantBody("x")
 }
