@@ -21,7 +21,7 @@ func wantClusterTime(t *testing.T, c *raftfsmtest.Cluster, offset time.Duration)
 	leader := c.WaitLeader()
 	mustPropose(t, c, leader, plainPut("/tick"))
 	if got := time.Until(time.UnixMilli(c.States()[leader].Time)); (got - offset).Abs() > time.Second {
-		t.Fatalf("the cluster's time is off by %v, want %v", got, offset)
+		t.Fatalf("with the leader %s, the cluster's time is off by %v, want %v", c.Name(leader), got, offset)
 	}
 }
 
@@ -156,7 +156,7 @@ func TestTheTimeIsCorrectedOnlyAfterTheUpgrade(t *testing.T) {
 			t.Errorf("while the upgrade is held, the log needs version %d, want 9", got)
 		}
 		if err := c.Node(0).Upgrade(t.Context()); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Upgrade() = %v, want nil", err)
 		}
 		time.Sleep(2 * time.Second)
 		wantClusterTime(t, c, 0)
@@ -209,7 +209,7 @@ func TestASystemSuspendExpiresTTLsButNotStoredOutcomes(t *testing.T) {
 				t.Errorf("with %d voters, /hour is %v and /month is %v, want only /month", voters, s.Tree.Get(path("/hour")), s.Tree.Get(path("/month")))
 			}
 			if r, err := c.Node(0).Propose(t.Context(), txn); err != nil || !r.Replayed {
-				t.Errorf("the retry returned %+v, %v, want the stored outcome", r, err)
+				t.Errorf("with %d voters, the retry returned %+v, %v, want the stored outcome", voters, r, err)
 			}
 		})
 	}

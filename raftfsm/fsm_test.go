@@ -80,7 +80,7 @@ func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 		t.Errorf("after a stale entry, the zxid is %d at index %d in term %d, want 0 at index 2 in term 6", v.state.Zxid, v.index, v.term)
 	}
 	if p.stage != waiting || len(n.outbox.queue) != 1 {
-		t.Errorf("the proposal has stage %d and the outbox holds %d, want it waiting in the outbox", p.stage, len(n.outbox.queue))
+		t.Errorf("the proposal has stage %d and the outbox holds %d, want stage %d (waiting) and 1", p.stage, len(n.outbox.queue), waiting)
 	}
 	n.proposals.markSent(n.outbox.take(10, 1000), attempt{term: 6})
 	f.ApplyBatch([]*raft.Log{entryOf(3, 6, 6, 10, p.body)})
@@ -123,7 +123,7 @@ func TestAProposalInAStaleEntryOfAKnownTermIsRequeued(t *testing.T) {
 	n.proposals.markSent([]*proposal{p}, attempt{term: 5}) // the role was read just before the election
 	f.ApplyBatch([]*raft.Log{entryOf(2, 6, 5, 10, p.body)})
 	if p.stage != waiting || len(n.outbox.queue) != 1 {
-		t.Errorf("the proposal has stage %d and the outbox holds %d, want it waiting in the outbox", p.stage, len(n.outbox.queue))
+		t.Errorf("the proposal has stage %d and the outbox holds %d, want stage %d (waiting) and 1", p.stage, len(n.outbox.queue), waiting)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	v := n.progress.latest.Load()
 	var b bytes.Buffer
 	if err := writeSnapshot(&b, v); err != nil {
-		t.Fatal(err)
+		t.Fatalf("writeSnapshot() = %v, want nil", err)
 	}
 	const golden = "686f6c74736e617001" + "0102030405060708" + "1112131415161718" // magic and version, index, term
 	if got := hex.EncodeToString(b.Bytes()[:snapshotHeaderSize]); got != golden {
@@ -207,7 +207,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	}
 	got, err := readSnapshot(bytes.NewReader(b.Bytes()))
 	if err != nil || got.index != v.index || got.term != v.term || !bytes.Equal(encoded(t, got.state), encoded(t, v.state)) {
-		t.Errorf("readSnapshot() = %+v, %v, want the view that was written", got, err)
+		t.Errorf("readSnapshot() = %+v, %v, want %+v with an identical state", got, err, v)
 	}
 	for k := range b.Len() {
 		if v, err := readSnapshot(bytes.NewReader(b.Bytes()[:k])); err == nil {
@@ -234,7 +234,7 @@ func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 	proposals := startAll(t, m.proposals, 2)
 	m.proposals.markSent(proposals[:1:1], attempt{term: 2})
 	if err := g.Restore(readCloser{bytes.NewReader(b.Bytes())}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Restore() = %v, want nil", err)
 	}
 	if v := m.progress.latest.Load(); v.index != 7 || v.term != 3 || v.state.Zxid != 1 || stages(proposals) != "ew" {
 		t.Errorf("after Restore(), the view is %+v at zxid %d and the stages are %s, want index 7, term 3, zxid 1 and ew (ended, waiting)", v, v.state.Zxid, stages(proposals))
@@ -320,7 +320,7 @@ func TestTheWaiterHeapTracksSlotsAndWakesOnlyDueWaiters(t *testing.T) {
 		if rng.IntN(3) == 0 && len(all) > 0 {
 			i := rng.IntN(len(all))
 			if all[i].slot < 0 || q[all[i].slot] != all[i] {
-				t.Fatal("a waiter's slot does not match its position in the heap")
+				t.Fatalf("the waiter for %d has slot %d, but is not at that position in the heap", all[i].at, all[i].slot)
 			}
 			heap.Remove(&q, all[i].slot)
 			all = append(all[:i], all[i+1:]...)

@@ -18,7 +18,7 @@ import (
 func (w *faultCluster) checkUndisturbed(term uint64) {
 	w.t.Helper()
 	if w.Logged("makes no progress") || w.Logged("giving up leadership") {
-		w.t.Errorf("a member logged a health problem, want none")
+		w.t.Errorf("a member logged a lack of progress: %t, or a resignation: %t; want neither", w.Logged("makes no progress"), w.Logged("giving up leadership"))
 	}
 	if now := w.Node(0).Status().Term; now != term {
 		w.t.Errorf("the term is %d, want it to stay %d", now, term)
@@ -73,7 +73,7 @@ func TestAnElectionMakesNoSurvivorUnhealthy(t *testing.T) {
 				mustPropose(t, w.Cluster, survivor, sequential("after"))
 				time.Sleep(healthBound)
 				if w.Logged("makes no progress") {
-					t.Errorf("a member logged a health problem, want none")
+					t.Errorf("a member logged that it makes no progress, want no such report during an election")
 				}
 			})
 		})
@@ -125,7 +125,7 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 		_, renewErr := w.keepalive(h, sick, time.Minute)
 		for _, err := range []error{writeErr, readErr, renewErr} {
 			if !errors.Is(err, command.ErrSick) || !command.NotDone(err) || time.Since(begun) > 100*time.Millisecond {
-				t.Errorf("a write, read or renewal on the sick member returned %v after %v, want ErrSick at once", err, time.Since(begun))
+				t.Errorf("on the sick member, a write = %v, a read = %v and a renewal = %v after %v, want ErrSick from each within 100ms", writeErr, readErr, renewErr, time.Since(begun))
 			}
 		}
 		if _, err := w.Node(sick).State(); err != nil {
@@ -147,11 +147,11 @@ func TestASingleMemberWithAStuckApplyReportsAStallUntilItRecovers(t *testing.T) 
 		w.keepWriting(0)
 		w.waitUntil(time.Now().Add(healthBound), "the member reports the stall", func() bool { return !w.allHealthy() })
 		if h := w.Node(0).Health(); h.Cause != command.CauseApplyStuck || h.NeedsRestart {
-			t.Errorf("Health() = %+v, want a stuck Apply that may still finish", h)
+			t.Errorf("Health() = %#v, want CauseApplyStuck without NeedsRestart", h)
 		}
 		time.Sleep(10 * time.Second)
 		if h := w.Node(0).Health(); h.Level != command.Stalled || !h.NeedsRestart {
-			t.Errorf("Health() = %+v, want a stall that needs a restart", h)
+			t.Errorf("Health() = %#v, want level %d (Stalled) with NeedsRestart", h, command.Stalled)
 		}
 		w.removeFaults()
 		w.waitUntil(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
@@ -169,7 +169,7 @@ func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
 		w.keepWriting(leader)
 		time.Sleep(12 * time.Second)
 		if h := w.Node(leader).Health(); h.Level != command.Stalled || h.Cause != command.CauseNoQuorum {
-			t.Errorf("Health() = %+v, want a stall for lack of a quorum", h)
+			t.Errorf("Health() = %#v, want level %d (Stalled) with CauseNoQuorum", h, command.Stalled)
 		}
 		w.removeFaults()
 		w.waitUntil(time.Now().Add(15*time.Second), "all members recover", w.allHealthy)
@@ -184,7 +184,7 @@ func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 	}
 	withCluster(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if leader := c.WaitLeader(); leader != 0 {
-			t.Fatalf("member %d leads, want the one with the shortest heartbeat", leader)
+			t.Fatalf("member %d leads, want member 0, which has the shortest heartbeat", leader)
 		}
 		time.Sleep(5 * time.Second)
 		for range 100 {

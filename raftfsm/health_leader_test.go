@@ -50,7 +50,7 @@ func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 					t.Errorf("the standing failures are %v, want one of the task leading", w.Failures())
 				}
 				if !w.Logged("reason=leader_stuck") || !w.Logged("report these stacks") {
-					t.Error("the log lacks the reason for the resignation or the stacks")
+					t.Errorf("the log has the reason for the resignation: %t, and the stacks: %t; want both", w.Logged("reason=leader_stuck"), w.Logged("report these stacks"))
 				}
 			})
 		})
@@ -65,7 +65,7 @@ func TestAStuckLeaderResignsQuicklyEachTime(t *testing.T) {
 		raftfsm.BlockOutbox(w.Node(stuck))
 		for range 6 {
 			if err := makeLeader(w.Cluster, stuck); err != nil {
-				t.Fatalf("Transfer() = %v", err)
+				t.Fatalf("making the member the leader failed: %v, want success", err)
 			}
 			requireWrite(t, w.Cluster, other, healthBound)
 		}
@@ -78,7 +78,7 @@ func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		const stuck = 0 // The first member would win a tie.
 		if err := makeLeader(w.Cluster, stuck); err != nil {
-			t.Fatalf("Transfer() = %v", err)
+			t.Fatalf("making the member the leader failed: %v, want success", err)
 		}
 		unblock := raftfsm.BlockOutbox(w.Node(stuck))
 		requireWrite(t, w.Cluster, 1, healthBound)
@@ -86,7 +86,7 @@ func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 		w.Converge()
 		leader := w.Leader()
 		if err := w.Node(leader).HandOver(t.Context()); err != nil {
-			t.Fatalf("HandOver() = %v", err)
+			t.Fatalf("HandOver() = %v, want nil", err)
 		}
 		if w.WaitLeader(leader) == stuck {
 			t.Error("the member that was stuck was chosen as the successor")
@@ -104,19 +104,19 @@ func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
 		stuck := w.Followers()[0]
 		unblock := raftfsm.BlockOutbox(w.Node(stuck)) // The goroutine blocks when it opens the next term.
 		if err := makeLeader(w.Cluster, stuck); err != nil {
-			t.Fatalf("Transfer() = %v", err)
+			t.Fatalf("making the member the leader failed: %v, want success", err)
 		}
 		w.keepWriting(stuck)
 		time.Sleep(10 * heartbeat)
 		if h := w.Node(stuck).Health(); h.Level != command.Sick || h.Cause != command.CauseLeaderStuck || h.NeedsRestart {
-			t.Errorf("Health() = %#v, want a sick member that needs no restart yet", h)
+			t.Errorf("Health() = %#v, want level %d (Sick) with CauseLeaderStuck and without NeedsRestart", h, command.Sick)
 		}
 		time.Sleep(20 * heartbeat)
 		if h := w.Node(stuck).Health(); !h.NeedsRestart {
 			t.Errorf("Health() = %#v, want a member that needs a restart", h)
 		}
 		if w.Logged("asked the leader to hand over") || w.Logged("task=forwarding") {
-			t.Error("the member asked its successor to hand over or logged a forwarding failure, want neither")
+			t.Errorf("the member asked its successor to hand over: %t, or logged a forwarding failure: %t; want neither", w.Logged("asked the leader to hand over"), w.Logged("task=forwarding"))
 		}
 		unblock()
 		w.waitUntil(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
@@ -202,7 +202,7 @@ func TestALeaderThatAwaitsDataIsNotStuck(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(30 * heartbeat)
 		if !c.Node(c.Leader()).Status().AwaitsData {
-			t.Fatal("the cluster does not await data")
+			t.Fatal("AwaitsData = false on the leader, but the test needs a cluster that awaits data")
 		}
 		if c.Logged(string(command.CauseLeaderStuck)) {
 			t.Error("a leader considered itself stuck")

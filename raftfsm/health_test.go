@@ -36,7 +36,7 @@ func TestAMemberStaysHealthyWhileItReceivesOrRestoresASnapshot(t *testing.T) {
 			}
 		})
 		if len(levels) > 0 {
-			t.Errorf("%s a snapshot for 8 s: levels = %v, want none", name, levels)
+			t.Errorf("%s a snapshot for 8 s: the member entered the health levels %v, want it to stay healthy", name, levels)
 		}
 	}
 }
@@ -46,10 +46,11 @@ func TestAMemberStaysHealthyWhileItReceivesOrRestoresASnapshot(t *testing.T) {
 func TestAMemberThatReceivesNothingIsSickWithinFiveSeconds(t *testing.T) {
 	levels, times := runJudge(time.Minute, func(time.Duration, uint64, *observation) {})
 	if len(levels) != 1 || levels[0] != command.Sick || times[0] > 5*time.Second {
-		t.Errorf("levels = %v at %v, want sick within 5 s", levels, times)
+		t.Errorf("the member entered the health levels %v at %v, want only %d (Sick), within 5s", levels, times, command.Sick)
 	}
 }
 
+// Sick is the health level at which a member sends its clients to other members.
 func TestAMemberThatFallsEverFurtherBehindIsSickUntilItHasCaughtUp(t *testing.T) {
 	const recovery = 2 * time.Minute
 	levels, times := runJudge(3*time.Minute, func(now time.Duration, commit uint64, o *observation) {
@@ -59,7 +60,7 @@ func TestAMemberThatFallsEverFurtherBehindIsSickUntilItHasCaughtUp(t *testing.T)
 		}
 	})
 	if len(levels) != 2 || levels[0] != command.Sick || times[0] > time.Minute || times[1] < recovery {
-		t.Errorf("levels = %v at %v, want sick within a minute and healthy after %v", levels, times, recovery)
+		t.Errorf("the member entered the health levels %v at %v, want %d (Sick) within a minute and a recovery after %v", levels, times, command.Sick, recovery)
 	}
 }
 
@@ -73,7 +74,7 @@ func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 		}
 	})
 	if len(levels) != 1 {
-		t.Errorf("levels = %v at %v, want sick without any later change", levels, times)
+		t.Errorf("the member entered the health levels %v at %v, want exactly one change", levels, times)
 	}
 }
 

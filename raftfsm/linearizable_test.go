@@ -354,7 +354,7 @@ func TestTheLinearizabilityCheckerDetectsStaleReads(t *testing.T) {
 			return
 		}
 	}
-	t.Error("the checker accepted local reads as linearizable for every seed, want a violation")
+	t.Errorf("the checker accepted local reads as linearizable for all %d seeds, want a violation", most)
 }
 
 // The znode model that the linearizability tests use gives the expected verdict for six handwritten sequences of

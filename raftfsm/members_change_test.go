@@ -22,7 +22,7 @@ func wantRefusal(t *testing.T, err error, reason command.ChangeReason, words ...
 	t.Helper()
 	var e *command.ChangeError
 	if !errors.As(err, &e) || e.Reason != reason {
-		t.Errorf("the change returned %v, want a ChangeError with reason %d", err, reason)
+		t.Errorf("the change returned %v (%#v), want a ChangeError with reason %d", err, e, reason)
 		return
 	}
 	for _, w := range words {
@@ -58,10 +58,10 @@ func TestAVoterThatTheQuorumNeedsIsNotRemoved(t *testing.T) {
 		}
 		// The crashed member can be removed, and then the leader, but not the last voter.
 		if err := removeMember(t, c, f[1], f[0]); err != nil {
-			t.Fatal(err)
+			t.Fatalf("removing the crashed voter failed: %v, want success", err)
 		}
 		if err := removeMember(t, c, f[1], leader); err != nil {
-			t.Fatal(err)
+			t.Fatalf("removing the leader of two running voters failed: %v, want success", err)
 		}
 		c.WaitLeader(leader)
 		wantRefusal(t, removeMember(t, c, f[1], f[1]), command.ChangeUnsafe, "last voter")
@@ -91,7 +91,7 @@ func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 				via = last
 			}
 			if err := removeMember(t, c, via, leader); err != nil {
-				t.Fatalf("removing %s through %s: %v\n%s", c.Name(leader), c.Name(via), err, c.Describe())
+				t.Fatalf("removing %s through %s failed: %v, want success\n%s", c.Name(leader), c.Name(via), err, c.Describe())
 			}
 			gone = append(gone, leader)
 			c.WaitLeader(gone...)
@@ -129,7 +129,7 @@ func TestAMemberRemovedDuringAPartitionLearnsOfItAndCausesNoElection(t *testing.
 		c.Isolate(away)
 		time.Sleep(5 * time.Second)
 		if err := removeMember(t, c, c.Leader(), away); err != nil {
-			t.Fatal(err)
+			t.Fatalf("removing the isolated member failed: %v, want success", err)
 		}
 		leader := c.Leader()
 		term := c.Node(leader).Stats().Term
@@ -285,7 +285,7 @@ func TestTransferMovesLeadershipToTheRequestedVoter(t *testing.T) {
 				t.Errorf("after a transfer from %s to %q, member %d leads, want the requested successor", c.Name(old), to, now)
 			}
 			if got := c.Node(round % 4).Status().Leader; got != c.Name(now) {
-				t.Errorf("the member that requested the transfer reports leader %s, want %s", got, c.Name(now))
+				t.Errorf("round %d: the member that requested the transfer reports leader %s, want %s", round, got, c.Name(now))
 			}
 		}
 		leader := c.Leader()

@@ -41,7 +41,7 @@ func TestADigestIsTakenAtThePositionOfTheMark(t *testing.T) {
 	g, _, _ := newHaltableFSM()
 	g.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"), markBody(znode.DigestVersion), putBody("b")), entryOf(2, 1, 1, 11, putBody("c"))})
 	if got, ok := g.digests.at(1); !ok || got.zxid != want.Zxid || got.digest != want.Digest() || got.version != znode.DigestVersion {
-		t.Errorf("digests.at(1) = %+v, %t, want the digest of the state after the first put", got, ok)
+		t.Errorf("digests.at(1) = %+v, %t, want the state after the first put: zxid %d and digest %v of version %d", got, ok, want.Zxid, want.Digest(), znode.DigestVersion)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestStaleMarksAndUnknownDigestVersionsAreIgnored(t *testing.T) {
 	})
 	for index := range uint64(3) {
 		if n, ok := f.digests.at(index); ok {
-			t.Errorf("digest %+v was recorded, want none", n)
+			t.Errorf("digests.at(%d) = %+v, want no digest", index, n)
 		}
 	}
 	// A verdict is ignored if the member recorded no digest for it.
@@ -80,14 +80,14 @@ func TestRecordedDigestsAreBoundedAndClearedByARestore(t *testing.T) {
 	_, first := f.digests.at(2*MaxNotes + 1)
 	_, before := f.digests.at(2 * MaxNotes)
 	if len(f.digests.recent) != MaxNotes || !first || before {
-		t.Errorf("%d digests are kept (oldest expected: %t, its predecessor: %t), want exactly the last MaxNotes", len(f.digests.recent), first, before)
+		t.Errorf("%d digests are kept (oldest expected: %t, its predecessor: %t), want exactly the last %d", len(f.digests.recent), first, before, MaxNotes)
 	}
 	var b bytes.Buffer
 	if err := writeSnapshot(&b, n.progress.latest.Load()); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Restore(readCloser{bytes.NewReader(b.Bytes())}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Restore() = %v, want nil", err)
 	}
 	f.ApplyBatch([]*raft.Log{entryOf(100, 1, 1, 10, verdictBody(stateDigest{3 * MaxNotes, znode.DigestVersion, 7, 7}))})
 	if *fatalErr != nil {
@@ -106,16 +106,16 @@ func TestAMemberThatDiffersStops(t *testing.T) {
 	mine, _ := f.digests.at(1)
 	f.ApplyBatch([]*raft.Log{entryOf(2, 1, 1, 10, verdictBody(mine))})
 	if *fatalErr != nil || f.digests.lastAgreed() != mine || f.digests.logVersion.Load() != 2 {
-		t.Fatalf("after a matching verdict, the fatal error is %v and the agreed digest is %+v, want nil and the member's own, at log version 2", *fatalErr, f.digests.lastAgreed())
+		t.Fatalf("after a matching verdict, the fatal error is %v, the agreed digest %+v and the log version %d, want nil, %+v and 2", *fatalErr, f.digests.lastAgreed(), f.digests.logVersion.Load(), mine)
 	}
 	theirs := mine
 	theirs.digest++
 	f.ApplyBatch([]*raft.Log{entryOf(3, 1, 1, 10, p.body, verdictBody(theirs), putBody("b")), entryOf(4, 1, 1, 10, putBody("c"))})
 	if !errors.Is(*fatalErr, ErrDiverged) || !strings.Contains((*fatalErr).Error(), mine.digest.String()) || !strings.Contains((*fatalErr).Error(), theirs.digest.String()) {
-		t.Errorf("the member stopped with %v, want ErrDiverged with both digests", *fatalErr)
+		t.Errorf("the member stopped with %v, want ErrDiverged with the digests %v and %v", *fatalErr, mine.digest, theirs.digest)
 	}
 	if p.stage == ended || n.progress.latest.Load().index != 2 {
-		t.Errorf("after the halt, the proposal has stage %d and the index is %d, want a pending proposal and index 2", p.stage, n.progress.latest.Load().index)
+		t.Errorf("after the halt, the proposal has ended: %t, and the index is %d, want false and 2", p.stage == ended, n.progress.latest.Load().index)
 	}
 	*fatalErr = nil
 	f.ApplyBatch([]*raft.Log{entryOf(5, 1, 1, 10, verdictBody(theirs))})

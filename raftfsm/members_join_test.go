@@ -19,7 +19,7 @@ func addMember(t *testing.T, c *raftfsmtest.Cluster, via int, m command.MemberSp
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := c.Node(via).AddMember(ctx, m); err != nil {
-		t.Fatalf("adding %+v through %s: %v\n%s", m, c.Name(via), err, c.Describe())
+		t.Fatalf("adding %+v through %s failed: %v, want success\n%s", m, c.Name(via), err, c.Describe())
 	}
 }
 
@@ -134,7 +134,7 @@ func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 		all := c.Node(f).Status().Members
 		m := all[len(all)-1]
 		if len(all) != 4 || m.Name != c.Name(i) || m.URL != "http://m3" || m.RaftAddr != "m3:7" || m.Voter || m.Observer {
-			t.Errorf("the follower lists %+v, want m3 as the fourth member, awaiting promotion", all)
+			t.Errorf("the follower lists %+v, want m3 as the fourth member, at m3:7 and http://m3, awaiting promotion", all)
 		}
 		if all[0].URL != "http://m0" {
 			t.Errorf("the founder is listed as %+v, want the URL http://m0", all[0])
@@ -206,7 +206,7 @@ func TestAJoiningMemberThatFailsIsPromotedWhenItReturns(t *testing.T) {
 				c.Start(i)
 				time.Sleep(500 * time.Millisecond)
 				if c.Node(i).IsMember() || c.Node(i).Ready() {
-					t.Error("the machine reports that it is a member or ready before it was added")
+					t.Errorf("before the machine was added, IsMember() = %t and Ready() = %t, want both false", c.Node(i).IsMember(), c.Node(i).Ready())
 				}
 				stage.fail(t, c, i)
 				time.Sleep(10 * time.Second)
@@ -274,7 +274,7 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 		c.Crash(dead)
 		time.Sleep(time.Second)
 		if err := removeMember(t, c, alive[1], dead); err != nil {
-			t.Fatal(err)
+			t.Fatalf("removing the dead member failed: %v, want success", err)
 		}
 		i := join(t, c, alive[0], true)
 		waitVoter(c, i)
@@ -383,7 +383,7 @@ func TestAFounderThatRejoinsWithAnEmptyDiskDoesNotElectItself(t *testing.T) {
 		}
 		w := startWritersEvery(c, 20*time.Millisecond, []int{1, 2}, 2, 3*time.Second)
 		if err := removeMember(t, c, 1, 0); err != nil {
-			t.Fatal(err)
+			t.Fatalf("removing the founder failed: %v, want success", err)
 		}
 		leader := c.WaitLeader(0)
 		term := c.Node(leader).Stats().Term

@@ -66,7 +66,7 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 				}
 				mustPropose(t, c, 1, plainPut("/new/child"))
 				if _, err := c.Node(0).State(); !errors.Is(err, command.ErrOtherCluster) || !c.Logged("move its data directory aside") {
-					t.Errorf("on the member with the old volume, State() = %v, want ErrOtherCluster and advice in the log", err)
+					t.Errorf("on the member with the old volume, State() = %v and the advice is logged = %t, want ErrOtherCluster and true", err, c.Logged("move its data directory aside"))
 				}
 				if got := len(c.Log(0)); got != entries {
 					t.Errorf("the old volume's log has %d entries, want its own %d", got, entries)
@@ -98,7 +98,7 @@ func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
 			_, err := n.State()
 			_, errAt := n.StateAt(t.Context(), 1)
 			if !errors.Is(err, want) || !errors.Is(errAt, want) || n.Health().Cause != cause {
-				t.Fatalf("%s: State() = %v, StateAt() = %v and Health() = %v, want %v and %q", situation, err, errAt, n.Health(), want, cause)
+				t.Fatalf("%s: State() = %v, StateAt() = %v and Health() = %v, want the error %v from both and the cause %q", situation, err, errAt, n.Health(), want, cause)
 			}
 		}
 		crashVoters := func() (volumes []int) {

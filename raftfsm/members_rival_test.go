@@ -90,11 +90,11 @@ func (g *grownCluster) checkYielded(members ...int) {
 		_, writeErr := propose(g.t, g.Cluster, i, time.Second, plainPut("/split"))
 		for _, err := range []error{localErr, readErr, writeErr} {
 			if !errors.Is(err, command.ErrSecondCluster) || !command.NotDone(err) {
-				g.t.Errorf("a request to %s = %v, want ErrSecondCluster", g.Name(i), err)
+				g.t.Errorf("on %s, a local read = %v, a linearizable read = %v and a write = %v, want ErrSecondCluster from each", g.Name(i), localErr, readErr, writeErr)
 			}
 		}
 		if h := n.Health(); h.Level != command.Sick || h.Cause != command.CauseSecondCluster {
-			g.t.Errorf("the health of %s = %+v, want it to be sick as a second cluster", g.Name(i), h)
+			g.t.Errorf("the health of %s = %#v, want level %d (Sick) with CauseSecondCluster", g.Name(i), h, command.Sick)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 		_, readErr := linearizable(t, g.Cluster, observer, time.Second)
 		_, writeErr := propose(t, g.Cluster, observer, time.Second, plainPut("/split"))
 		if level := g.Node(observer).Health().Level; readErr == nil || writeErr == nil || level < command.Detached {
-			t.Errorf("a read = %v, a write = %v and the health level = %d, want errors and a detached member", readErr, writeErr, level)
+			t.Errorf("a read = %v, a write = %v and the health level = %d, want errors and at least level %d (Detached)", readErr, writeErr, level, command.Detached)
 		}
 	})
 }
@@ -187,10 +187,10 @@ func TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem(t *testing.T) {
 		g.crash(3, 4) // A recovery begins by stopping the members that have the data.
 		time.Sleep(30 * time.Second)
 		if g.Leader() >= 0 || !g.reports(command.LostFounderProblem) || !g.Logged("m3,m4") {
-			t.Fatalf("Failures() = %v, want no leader and a report of the callers\n%s", g.Failures(), g.Describe())
+			t.Fatalf("Failures() = %v and the log names m3,m4 = %t, want the problem %q, both names and no leader\n%s", g.Failures(), g.Logged("m3,m4"), command.LostFounderProblem, g.Describe())
 		}
 		if !g.Logged("a name that this member's HOLT_CLUSTER lacks") { // The founders cannot tell these callers from misnamed ones.
-			t.Errorf("Failures() = %v, want the advice to cover a misnamed member", g.Failures())
+			t.Errorf("the log has no advice about a name that HOLT_CLUSTER lacks; Failures() = %v", g.Failures())
 		}
 
 		g.crash(0, 1, 2)
@@ -262,12 +262,12 @@ func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 				time.Sleep(3 * claimBound)
 				mustPropose(t, g.Cluster, 0, plainPut("/new"))
 				if got := g.reports("counts member m0 as its voter"); got != tt.reported {
-					t.Errorf("the claim is reported = %t, want %t; Failures() = %v", got, tt.reported, g.Failures())
+					t.Errorf("the old members' claim to m0 as their voter is reported = %t, want %t; Failures() = %v", got, tt.reported, g.Failures())
 				}
 				g.crash(tt.returned...)
 				time.Sleep(3 * claimBound)
 				if g.reports("counts member m0 as its voter") {
-					t.Error("the claim is still reported after the old members have stopped")
+					t.Error("the old members' claim to m0 as their voter is still reported after they have stopped")
 				}
 			})
 		})
@@ -334,7 +334,7 @@ func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
 		time.Sleep(claimBound)
 		g.checkKeepsData(0)
 		if !g.reports("counts member m0 as its voter") {
-			t.Errorf("Failures() = %v, want a report of the claim", g.Failures())
+			t.Errorf("Failures() = %v, want a report that the other cluster counts m0 as its voter", g.Failures())
 		}
 	})
 }
@@ -371,7 +371,7 @@ func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
 		time.Sleep(claimBound)
 		mustPropose(t, g.Cluster, 0, plainPut("/new"))
 		if !g.reports(warning) {
-			t.Errorf("Failures() = %v, want a warning about the caller", g.Failures())
+			t.Errorf("Failures() = %v, want one that contains %q", g.Failures(), warning)
 		}
 		g.crash(1)
 		time.Sleep(2 * claimBound)

@@ -68,7 +68,7 @@ func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 				c.Crash(clone)
 				c.Heal()
 				if got := data(c.Converge(), "/lock"); got != "held" {
-					t.Errorf("/lock = %q, want the acknowledged value", got)
+					t.Errorf("/lock = %q, want the acknowledged value %q", got, "held")
 				}
 			})
 		})

@@ -94,7 +94,7 @@ func TestAnInvalidMemberSpecIsRefused(t *testing.T) {
 		tt.invalidate(&m)
 		err := checkSpec(m)
 		if e, ok := err.(*command.ChangeError); !ok || e.Reason != command.ChangeInvalid || !strings.Contains(e.Detail, tt.wantErr) {
-			t.Errorf("checkSpec(%+v) = %v, want ChangeInvalid containing %q", m, err, tt.wantErr)
+			t.Errorf("checkSpec(%+v) = %#v, want reason %d (ChangeInvalid) and a detail containing %q", m, err, command.ChangeInvalid, tt.wantErr)
 		}
 	}
 }

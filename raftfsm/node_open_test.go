@@ -26,12 +26,12 @@ func TestAnAppendMayArriveBeforeRaftStarts(t *testing.T) {
 	n := newNode(Config{Name: self.Name, Members: members, RaftAdvertise: self.RaftAddr, Storage: &folder.Storage, Mux: mux, Logger: quiet}.withDefaults())
 	defer n.cancel()
 	if err := n.openTransport(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("openTransport() = %v, want nil", err)
 	}
 	defer n.trans.Close()
 
 	if err := n.trans.Inject(&raft.AppendEntriesRequest{Term: 2}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("injecting an append before Raft starts failed: %v, want success", err)
 	}
 	rpc := <-n.trans.Consumer()
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok || req.Term != 2 {

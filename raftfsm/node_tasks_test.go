@@ -55,7 +55,7 @@ func TestStorageTasksReportTheirFailures(t *testing.T) {
 			})
 			time.Sleep(time.Minute)
 			if got := tasks.Failures(); len(got) != 1 || got[0].Name != task || got[0].Error != "I/O error" {
-				t.Errorf("Failures() = %v, want that of %s", got, task)
+				t.Errorf("Failures() = %v, want only the I/O error of %s", got, task)
 			}
 			repaired.Store(true)
 			time.Sleep(time.Minute)

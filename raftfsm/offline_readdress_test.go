@@ -49,7 +49,7 @@ func TestReaddressUpdatesEveryStoredConfiguration(t *testing.T) {
 			for range 2 { // Readdress is idempotent.
 				all, err := Readdress(dir, moved[:2])
 				if err != nil || len(all) != 3 || all[0].Is != moved[0] || all[2] != (Readdressed{moved[2], moved[2]}) {
-					t.Fatalf("Readdress() = %+v, %v, want three members, with the first moved and the third unchanged", all, err)
+					t.Fatalf("Readdress() = %+v, %v, want three members, with the first moved to %+v and the third unchanged", all, err, moved[0])
 				}
 			}
 			f, err := open(t, FolderConfig{Dir: dir})
@@ -57,15 +57,15 @@ func TestReaddressUpdatesEveryStoredConfiguration(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !slices.Equal(f.Members, moved) || f.Cluster != ClusterID(threeMembers()) {
-				t.Errorf("the directory lists %+v in cluster %s, want the new addresses and the old cluster ID", f.Members, f.Cluster)
+				t.Errorf("the directory lists %+v in cluster %s, want %+v in cluster %s", f.Members, f.Cluster, moved, ClusterID(threeMembers()))
 			}
 			snaps, err := f.Snaps.List()
 			if err != nil || (len(snaps) > 0) != (p.snapshot > 0) {
-				t.Errorf("List() = %d snapshots, %v, want the snapshots that were written", len(snaps), err)
+				t.Errorf("List() = %d snapshots, %v, want no error, and any snapshots: %t", len(snaps), err, p.snapshot > 0)
 			}
 			for _, s := range snaps {
 				if all := serversOf(s.Configuration); all[0].Addr != moved[0].RaftAddr || all[1].Addr != moved[1].RaftAddr || all[2].Addr != moved[2].RaftAddr {
-					t.Errorf("snapshot %s has %+v, want the new addresses", s.ID, all)
+					t.Errorf("snapshot %s has %+v, want the Raft addresses of %+v", s.ID, all, moved)
 				}
 			}
 			if err := f.Close(); err != nil {
@@ -77,7 +77,7 @@ func TestReaddressUpdatesEveryStoredConfiguration(t *testing.T) {
 			}
 			defer r.Close()
 			if plan := r.Plan(); !slices.Equal(plan.Members, moved) || !plan.Voter || plan.Zxid != state.Zxid || plan.LastIndex != uint64(p.entries+1) {
-				t.Errorf("the recovery plan is %+v, want the new addresses, and the zxid and last index unchanged", plan)
+				t.Errorf("the recovery plan is %+v, want a voter with the members %+v, zxid %d and last index %d", plan, moved, state.Zxid, p.entries+1)
 			}
 		})
 	}

@@ -103,10 +103,10 @@ func mustRecover(t *testing.T, dir string) RecoveryPlan {
 	t.Helper()
 	r, err := openTestRecovery(dir)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("OpenRecovery() = %v, want nil", err)
 	}
 	if err := errors.Join(r.Run(), r.Close()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("running and closing the recovery failed: %v, want success", err)
 	}
 	return r.Plan()
 }
@@ -132,7 +132,8 @@ func TestRecoveryTurnsTheSurvivorIntoASingleMemberCluster(t *testing.T) {
 			if plan.Cluster != ClusterID(threeMembers()) || plan.Renamed == plan.Cluster || plan.LastIndex != last || plan.LastTerm != oldTerm ||
 				plan.Stale != uint64(p.stale) || plan.Zxid != want.Zxid || plan.Znodes != want.Tree.Len() || plan.Resumed || !plan.Voter ||
 				plan.Self != threeMembers()[2] || !slices.Equal(plan.Members, threeMembers()) {
-				t.Errorf("the plan is %+v, want a fresh recovery of voter c under a new cluster ID, at index %d and zxid %d", plan, last, want.Zxid)
+				t.Errorf("the plan is %+v, want a fresh recovery of voter c of %v from cluster %s to a new ID, at index %d, term %d and zxid %d, with %d stale entries and %d znodes",
+					plan, threeMembers(), ClusterID(threeMembers()), last, oldTerm, want.Zxid, p.stale, want.Tree.Len())
 			}
 			checkRecoveredMember(t, dir, plan, want)
 		})
@@ -144,7 +145,7 @@ func checkRecoveredMember(t *testing.T, dir string, plan RecoveryPlan, want *zno
 	t.Helper()
 	folder, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening the recovered directory failed: %v, want success", err)
 	}
 	defer folder.Close()
 	if folder.Cluster != plan.Renamed || folder.Name != "c" || !slices.Equal(folder.Members, []Member{plan.Self}) {
@@ -156,12 +157,12 @@ func checkRecoveredMember(t *testing.T, dir string, plan RecoveryPlan, want *zno
 	}
 	n, err := Open(Config{Name: folder.Name, Members: folder.Members, RaftAdvertise: plan.Self.RaftAddr, Storage: &folder.Storage, Mux: mux, Logger: quiet})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("starting the recovered member failed: %v, want success", err)
 	}
 	defer n.Close()
 	s, err := n.Linearizable(t.Context())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Linearizable() on the recovered member = %v, want nil", err)
 	}
 	if s.Zxid != plan.Lifted || s.Time < want.Time || s.History.Floor() != plan.Lifted || s.History.Len() != 0 {
 		t.Errorf("zxid %d, time %d, event buffer from zxid %d with length %d; want zxid %d, time at least %d, and an empty buffer from that zxid", s.Zxid, s.Time, s.History.Floor(), s.History.Len(), plan.Lifted, want.Time)
@@ -215,7 +216,7 @@ func TestARecoveryThatIsCutShortIsFinishedByTheNext(t *testing.T) {
 			}
 			plan := mustRecover(t, dir)
 			if written := done > 2; plan.Resumed != written || done > 0 && plan.Renamed != r.plan.Renamed || plan.Lifted != r.plan.Lifted {
-				t.Errorf("after %d steps, the second plan is %+v, want it to match the first, with Resumed = %t", done, plan, written)
+				t.Errorf("after %d steps, the second plan is %+v, want Resumed = %t, and Renamed and Lifted as in the first plan, %+v", done, plan, written, r.plan)
 			}
 			checkRecoveredMember(t, dir, plan, want)
 		}
@@ -227,17 +228,17 @@ func TestPlanningARecoveryChangesNothing(t *testing.T) {
 	for range 2 {
 		r, err := openTestRecovery(dir)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("OpenRecovery() = %v, want nil", err)
 		}
 		noError(t, r.Close())
 	}
 	folder, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening the directory after planning failed: %v, want success", err)
 	}
 	defer folder.Close()
 	if folder.Cluster != ClusterID(threeMembers()) || !slices.Equal(folder.Members, threeMembers()) {
-		t.Errorf("after planning, the cluster is %s with members %v, want both unchanged", folder.Cluster, folder.Members)
+		t.Errorf("after planning, the cluster is %s with members %v, want %s with %v", folder.Cluster, folder.Members, ClusterID(threeMembers()), threeMembers())
 	}
 	term, err := folder.Stable.GetUint64([]byte(keyCurrentTerm))
 	if err != nil || term != oldTerm {
@@ -357,8 +358,8 @@ func TestRecoveryRefusesADirectoryInUse(t *testing.T) {
 	}
 }
 
-// The new zxid is at least the one derived from the clock. It also exceeds the old one by RecoveryLift plus an amount
-// for each second since the last write, up to maxRecoveryLift.
+// The new zxid is at least the one derived from the clock. It also exceeds the old one by at least RecoveryLift plus an
+// amount for each second since the last write. That minimum rise is capped at maxRecoveryLift.
 func TestRecoveryRaisesTheZxidByTheTimeSinceTheLastWrite(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {

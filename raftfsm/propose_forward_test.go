@@ -58,13 +58,13 @@ func TestAProposalIsNotForwardedInAnOutdatedTerm(t *testing.T) {
 		n.forward(r)
 		synctest.Wait()
 		if len(frames) != 0 || p.stage != waiting || len(n.outbox.queue) != 1 {
-			t.Fatalf("forward() in an outdated term: %d frames, stage %d, %d in the outbox, want no frame and a waiting proposal", len(frames), p.stage, len(n.outbox.queue))
+			t.Fatalf("forward() in an outdated term: %d frames, stage %d, %d in the outbox, want 0, %d (waiting) and 1", len(frames), p.stage, len(n.outbox.queue), waiting)
 		}
 		r.term = 6
 		n.forward(r)
 		synctest.Wait()
 		if len(frames) != 1 || p.stage != sent || p.attempt != (attempt{6, 1}) {
-			t.Fatalf("forward() in the current term: %d frames, stage %d, attempt %v, want one frame, sent as attempt {6 1}", len(frames), p.stage, p.attempt)
+			t.Fatalf("forward() in the current term: %d frames, stage %d, attempt %v, want 1, %d (sent) and {6 1}", len(frames), p.stage, p.attempt, sent)
 		}
 	})
 }
@@ -79,7 +79,7 @@ func TestATruncatedFrameYieldsOnlyCompleteCommands(t *testing.T) {
 		good = append(good, p.body...)
 	}
 	if _, err := n.onForward(t.Context(), peer.Peer{}, kindForward, good); err != nil {
-		t.Fatal(err)
+		t.Fatalf("onForward() of the intact frame = %v, want nil", err)
 	}
 	if b := <-n.outbox.bundles; len(b.commands) != 2 || b.attempt != (attempt{5, 1}) || b.origin != n.proposals.origin || !b.grows[0] {
 		t.Errorf("the intact frame was decoded as %+v, want this member's two puts in attempt {5 1}", b)

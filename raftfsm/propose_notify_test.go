@@ -98,7 +98,7 @@ func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
 			mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
 			z := mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "y")).Zxid
 			if _, err := c.Node(c.Followers()[0]).StateAt(context.Background(), z); err != nil {
-				t.Fatal(err)
+				t.Fatalf("StateAt(%d) on a follower = %v, want nil", z, err)
 			}
 		}
 		if d := time.Since(start); d > maxNoticeDelay {

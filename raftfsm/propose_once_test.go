@@ -92,7 +92,7 @@ func TestARetryGetsTheStoredOutcomeIfAMemberDiesBeforeResponding(t *testing.T) {
 					}
 					s, err := linearizable(t, c, i, time.Minute)
 					if err != nil {
-						t.Fatal(err)
+						t.Fatalf("a read on %s after the retry = %v, want nil", c.Name(i), err)
 					}
 					n := s.Tree.Get(path("/job"))
 					if n == nil || r.Zxid != n.Czxid() || r.Ops[0].Stat() != n.Stat() || n.Stat().Version != 0 {
@@ -133,7 +133,7 @@ func TestAKeyedWriteOnAPartitionedLeaderIsAppliedOnce(t *testing.T) {
 		}
 		s := c.Converge()
 		if n := s.Tree.Get(path("/job")); n == nil || n.Czxid() != r.Zxid || s.Tree.Get(znode.Root).NumChildren() != 1 {
-			t.Errorf("/job is %+v, want it to be the only znode, created at zxid %d", n, r.Zxid)
+			t.Errorf("/job is %+v and the root has %d children, want /job alone, created at zxid %d", n, s.Tree.Get(znode.Root).NumChildren(), r.Zxid)
 		}
 	})
 }

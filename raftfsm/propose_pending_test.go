@@ -105,7 +105,7 @@ func TestTheOutcomeOfAnAbandonedProposalDependsOnItsStage(t *testing.T) {
 			p := startAll(t, ps, 1)[0]
 			tt.do(ps, p)
 			if o := ps.abandon(p, idle); !errors.Is(o.err, tt.want) || (o.err == nil) != (o.results != nil) {
-				t.Errorf("abandon() = %v, want the error %v", o, tt.want)
+				t.Errorf("abandon() = %+v, want the error %v, and results only without an error", o, tt.want)
 			}
 			if ps.len() != 0 || ps.bytes != 0 {
 				t.Errorf("%d proposals and %d bytes are left, want none", ps.len(), ps.bytes)
@@ -135,13 +135,13 @@ func TestABarrierRequeuesItsProposalsOnceItsIndexIsApplied(t *testing.T) {
 	}
 	got := ps.answerAll(nil, 10)
 	if len(got) != 1 || got[0] != all[1] || stages(all) != "ewsssw" {
-		t.Errorf("at the barrier, %d proposals were requeued and the stages are %s, want 1 and ewsssw", len(got), stages(all))
+		t.Errorf("at the barrier, %d proposals were requeued and the stages are %s, want only the second, and ewsssw (e: ended, w: waiting, s: sent)", len(got), stages(all))
 	}
 	if got := ps.answerAll(nil, 11); len(got) != 0 {
 		t.Errorf("%d proposals were requeued after the barrier, want 0", len(got))
 	}
 	if got := ps.addBarrier(barrier{attempt{3, 3}, 11}); len(got) != 1 || got[0] != all[2] {
-		t.Errorf("a barrier at an applied index requeued %d proposals, want only the third", len(got))
+		t.Errorf("a barrier at an applied index requeued %d proposals and the stages are %s, want only the third requeued", len(got), stages(all))
 	}
 	// Two pending barriers both take effect at the later index.
 	ps.markSent([]*proposal{all[1]}, attempt{3, 4})
@@ -206,7 +206,7 @@ func TestProposalsAreRequeuedInOrder(t *testing.T) {
 	}
 	for i, p := range requeued {
 		if p != all[i] {
-			t.Fatalf("proposal %d has the sequence number %d, want the original order", i, p.seq)
+			t.Fatalf("proposal %d has the sequence number %d, want %d as in the original order", i, p.seq, all[i].seq)
 		}
 	}
 }
@@ -262,15 +262,15 @@ func TestTakeLimitsABatchOfProposalsByCountAndSize(t *testing.T) {
 		batch := copyOf(o.take(tt.room, tt.bytes))
 		for i, p := range batch {
 			if p.seq != uint64(i+1) {
-				t.Errorf("%s: proposal %d has the sequence number %d, want the original order", tt.name, i, p.seq)
+				t.Errorf("%s: proposal %d has the sequence number %d, want %d as in the original order", tt.name, i, p.seq, i+1)
 			}
 		}
 		if len(batch) != tt.taken || len(o.queue) != len(tt.sizes)-tt.taken || o.bytes != sizeOf(o.queue) {
-			t.Errorf("%s: take() returned %d proposals and left %d with %d bytes, want %d taken and the rest counted", tt.name, len(batch), len(o.queue), o.bytes, tt.taken)
+			t.Errorf("%s: take() returned %d proposals and left %d with %d bytes, want %d, and %d with %d bytes", tt.name, len(batch), len(o.queue), o.bytes, tt.taken, len(tt.sizes)-tt.taken, sizeOf(o.queue))
 		}
 		o.requeue(batch)
 		if len(o.queue) != len(tt.sizes) || len(batch) > 0 && o.queue[0] != batch[0] || o.bytes != sizeOf(o.queue) {
-			t.Errorf("%s: after requeue(), the queue has %d proposals, want the original queue", tt.name, len(o.queue))
+			t.Errorf("%s: after requeue(), the queue has %d proposals and counts %d bytes, want %d and %d, with the batch at the front", tt.name, len(o.queue), o.bytes, len(tt.sizes), sizeOf(o.queue))
 		}
 	}
 }
@@ -311,7 +311,7 @@ func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 	o.barriers.add(&barrierRequest{attempt: attempt{5, 0}, origin: 99})
 	e := o.gather(5)
 	if len(e.own) != 156 || len(e.bundles) != 1 || len(e.commands) != 256 || o.held == nil {
-		t.Errorf("the first entry has %d local proposals, %d bundles and %d commands, want 156, 1 and 256, with a bundle held back", len(e.own), len(e.bundles), len(e.commands))
+		t.Errorf("the first entry has %d local proposals, %d bundles and %d commands, and a bundle is held back: %t; want 156, 1, 256 and true", len(e.own), len(e.bundles), len(e.commands), o.held != nil)
 	}
 	e = o.gather(5)
 	if len(e.own) != 44 || len(e.commands) != 144 || o.held != nil {
@@ -323,7 +323,7 @@ func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 		t.Errorf("gather() took %d commands after their barrier, want 0", len(e.commands))
 	}
 	if got := fmt.Sprint(refused); got != "[1 [0 1 2] 1 [0 1]]" {
-		t.Errorf("the refusals are %s, want [1 [0 1 2] 1 [0 1]]", got)
+		t.Errorf("the refusals are %s, want [1 [0 1 2] 1 [0 1]] (each a reason and its sequence numbers)", got)
 	}
 }
 
@@ -360,7 +360,7 @@ func TestALeaderWithAFullDiskRefusesOnlyCommandsThatAddData(t *testing.T) {
 		t.Errorf("the entry has %d local proposals and %d commands, want only the local delete, and 3", len(e.own), len(e.commands))
 	}
 	if got := fmt.Sprint(refused); got != "[2 [0 2]]" {
-		t.Errorf("the refusals are %s, want [2 [0 2]]", got)
+		t.Errorf("the refusals are %s, want [2 [0 2]] (the reason for a full disk, and the commands that add data)", got)
 	}
 	if got := <-grows.done; !errors.Is(got.err, command.ErrDiskFull) {
 		t.Errorf("the local put returned %v, want ErrDiskFull", got.err)

@@ -59,7 +59,7 @@ func TestAContradictedMemberStops(t *testing.T) {
 				c.Heal()
 				time.Sleep(10 * time.Second)
 				if _, err := node.Linearizable(t.Context()); err == nil {
-					t.Error("the witness served a linearizable read")
+					t.Error("Linearizable() succeeded on the contradicted witness, want an error")
 				}
 				if err := c.Fatal(witness); !errors.Is(err, raftfsm.ErrContradicted) {
 					t.Fatalf("the witness stopped with %v, want ErrContradicted", err)

@@ -105,7 +105,7 @@ func TestAPartitionedLeaderServesNoLinearizableReads(t *testing.T) {
 			go func() {
 				s, err := linearizable(t, c, i, time.Minute)
 				if err != nil {
-					t.Errorf("a read that outlasted the partition = %v, want nil", err)
+					t.Errorf("a read on %s that outlasted the partition = %v, want nil", c.Name(i), err)
 					reads <- ""
 					return
 				}
@@ -231,7 +231,7 @@ func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) 
 					tt.change(&r, raftfsm.ReadIndexRequestOf(leader))
 				}
 				if err := r.Deliver(t.Context(), leader); err != nil {
-					t.Fatalf("a connected leader refused the request: %v", err)
+					t.Fatalf("a connected leader refused the request: %v, want it served", err)
 				}
 				c.Isolate(c.Leader())
 				if err := r.Deliver(t.Context(), leader); (err == nil) != tt.confirms {
@@ -276,7 +276,7 @@ func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
 		}
 		c.Heal()
 		if err := errors.Join(<-result, c.Fatal(reader)); err != nil {
-			t.Errorf("the read failed or stopped the follower: %v", err)
+			t.Errorf("the read failed or stopped the follower: %v, want neither", err)
 		}
 	})
 }

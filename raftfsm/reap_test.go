@@ -81,7 +81,7 @@ func (c *reaperCluster) exists(p string) bool {
 	c.t.Helper()
 	s, err := c.Node(c.WaitLeader()).State()
 	if err != nil {
-		c.t.Fatal(err)
+		c.t.Fatalf("reading %s from the leader's state failed: %v", p, err)
 	}
 	return s.Tree.Get(path(p)) != nil
 }
@@ -259,7 +259,7 @@ func TestOnlyExpiredZnodesAreReapedAcrossALeaderChange(t *testing.T) {
 					}
 				}
 				if c.count[old].Load() == 0 || c.count[next].Load() == 0 || old == next || kept < many/100 || kept > many/3 {
-					t.Errorf("the old leader reaped %d znodes, the new one %d, and %d remain; want two leaders that both reap, and 1%% to a third remaining", c.count[old].Load(), c.count[next].Load(), kept)
+					t.Errorf("the old leader %s reaped %d znodes, the new leader %s %d, and %d remain; want two leaders that both reap, and 1%% to a third remaining", c.Name(old), c.count[old].Load(), c.Name(next), c.count[next].Load(), kept)
 				}
 				time.Sleep(ttl)
 				if s := c.Converge(); s.Tree.Len() != 3 { // the root, and one znode with its child

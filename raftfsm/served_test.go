@@ -201,7 +201,7 @@ func (c *servedCluster) mustRenew(h holder, i int) {
 	c.t.Helper()
 	l, err := c.keepalive(h, i, 10*time.Second)
 	if err != nil || !l.Alive || l.Owner != h.owner || l.Timeout != h.timeout.Milliseconds() {
-		c.t.Fatalf("keepalive of %s through %s: %+v, %v, want a live lease with the session's owner and timeout\n%s", h.owner, c.Name(i), l, err, c.Describe())
+		c.t.Fatalf("keepalive of %s through %s: %+v, %v, want a live lease with that owner and a timeout of %d ms\n%s", h.owner, c.Name(i), l, err, h.timeout.Milliseconds(), c.Describe())
 	}
 	if left := time.Duration(l.ExpiresIn) * time.Millisecond; left > h.timeout || left < h.timeout-100*time.Millisecond {
 		c.t.Errorf("just after a renewal, session %s has %v left, want about %v", h.owner, left, h.timeout)

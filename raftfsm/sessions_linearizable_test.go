@@ -237,6 +237,6 @@ func checkSessions(t *testing.T, c *servedCluster, all []*sessionClient, stableS
 	}
 	t.Logf("%d expired, %d were closed, %d renewals were acknowledged", expired, closed, acks)
 	if expired < manySessions/2 || closed < 10 || acks < 2*manySessions {
-		t.Errorf("the workload was too light, want at least %d expiries, 10 closes and %d renewals", manySessions/2, 2*manySessions)
+		t.Errorf("the workload had %d expiries, %d closes and %d renewals, want at least %d, 10 and %d", expired, closed, acks, manySessions/2, 2*manySessions)
 	}
 }

@@ -60,7 +60,7 @@ func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 			t.Errorf("%d keepalives found the session alive and %d closed, want at least 20 of each", alive, over)
 		}
 		if s := c.Converge(); s.Sessions.Len() != 0 || s.Tree.Len() != 1 || orphans(s) != nil {
-			t.Errorf("sessions or ephemerals remain, want none:\n%s", raftfsmtest.List(s))
+			t.Errorf("%d sessions and orphans %v remain, want none, and only the root in the tree:\n%s", s.Sessions.Len(), orphans(s), raftfsmtest.List(s))
 		}
 	})
 }
@@ -87,13 +87,13 @@ func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 					mu.Lock()
 					switch {
 					case err != nil:
-						t.Errorf("creating %s failed: %v", p, err)
+						t.Errorf("creating %s failed: %v, want OK or SessionExpired", p, err)
 					case r.Code == znode.OK:
 						created[h.owner] = append(created[h.owner], p)
 					case r.Code == znode.SessionExpired:
 						refused++
 					default:
-						t.Errorf("the create returned %s, want OK or SessionExpired", r.Code)
+						t.Errorf("creating %s returned %s, want OK or SessionExpired", p, r.Code)
 					}
 					mu.Unlock()
 				}
@@ -109,7 +109,7 @@ func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 			wantEndedWithEphemerals(t, truth, o, znode.Expired, paths...)
 		}
 		if s := c.Converge(); s.Tree.Len() != 2 || orphans(s) != nil {
-			t.Errorf("ephemerals remain after all sessions ended, want none:\n%s", raftfsmtest.List(s))
+			t.Errorf("after all sessions ended, the orphans are %v, want none, and only / and /e in the tree:\n%s", orphans(s), raftfsmtest.List(s))
 		}
 	})
 }
@@ -129,7 +129,7 @@ func TestASessionEndsOnce(t *testing.T) {
 					wg.Go(func() {
 						time.Sleep(time.Duration(k*(7*i+3)%110) * time.Millisecond)
 						if r, err := propose(t, c.Cluster, (k+i)%c.Len(), time.Minute, op); err != nil || r.Code != znode.OK && r.Code != znode.SessionExpired {
-							t.Errorf("closing or killing the session = %+v, %v, want OK or SessionExpired", r, err)
+							t.Errorf("the op %s on session %s = %+v, %v, want OK or SessionExpired", op.Kind, h.owner, r, err)
 						}
 					})
 				}

@@ -36,10 +36,10 @@ func TestASilentSessionEndsWithinASecondOfItsTimeout(t *testing.T) {
 				}
 				wantEndedWithEphemerals(t, c.truth(), h.owner, znode.Expired, paths...)
 				if l, err := c.keepalive(h, i, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
-					t.Errorf("a keepalive after the end: %+v, %v, want an expired lease", l, err)
+					t.Errorf("a keepalive through %s after a timeout of %v = %+v, %v, want an expired lease", c.Name(i), timeout, l, err)
 				}
 				if r, err := c.proposeAs(h, i, time.Second, ephemeral("/e/late")); err != nil || r.Code != znode.SessionExpired {
-					t.Errorf("creating an ephemeral after the end: %+v, %v, want SessionExpired", r, err)
+					t.Errorf("creating an ephemeral through %s after a timeout of %v = %+v, %v, want SessionExpired", c.Name(i), timeout, r, err)
 				}
 			}
 		}
@@ -200,7 +200,7 @@ func TestAPartitionedLeaderNeitherRenewsNorExpiresSessions(t *testing.T) {
 		wantEndedWithEphemerals(t, c.truth(), minority.owner, znode.Expired, "/e/few")
 		s := c.Converge()
 		if s.Sessions.Get(majority.owner) == nil || s.Tree.Get(path("/e/many")) == nil || orphans(s) != nil {
-			t.Errorf("the final tree is %s with orphans %v, want the majority's session and ephemeral, and no orphans", raftfsmtest.List(s), orphans(s))
+			t.Errorf("the majority's session is alive = %t and the orphans are %v, want true, none, and /e/many in the tree:\n%s", s.Sessions.Get(majority.owner) != nil, orphans(s), raftfsmtest.List(s))
 		}
 	})
 }

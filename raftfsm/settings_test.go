@@ -35,7 +35,7 @@ func TestTheMemberWithTheLeastCapacityDeterminesTheSizeLimits(t *testing.T) {
 		awaitRules(c)
 		for i, s := range c.States() {
 			if want := (znode.Settings{QuotaBytes: 8 * mib, HistoryBytes: mib, SurplusBytes: mib / 8}); s.Settings != want || s.Zxid != 0 {
-				t.Fatalf("%s has the settings %+v at zxid %d, want %+v together with the rules", c.Name(i), s.Settings, s.Zxid, want)
+				t.Fatalf("%s has the settings %+v at zxid %d, want %+v at zxid 0", c.Name(i), s.Settings, s.Zxid, want)
 			}
 		}
 
@@ -104,7 +104,7 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 		}
 		wantUsed(znode.Usage{Count: 201, Bytes: 20_000})
 		if _, err := c.Node(1).Restore(context.Background(), backup, true); err != nil {
-			t.Fatal(err)
+			t.Fatalf("restoring a backup within the quota returned %v, want nil", err)
 		}
 		time.Sleep(5 * time.Second) // The members compare their digests.
 		wantUsed(znode.Usage{Count: 1})
@@ -125,7 +125,7 @@ func wantAwaitsData(t *testing.T, c *raftfsmtest.Cluster, want bool) {
 		if n := c.Node(i); n != nil {
 			state, err := n.Linearizable(t.Context())
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("Linearizable() on %s = %v, want nil", c.Name(i), err)
 			}
 			if got := n.AwaitsData(state); got != want {
 				t.Fatalf("AwaitsData() = %t on %s at version %d, want %t", got, c.Name(i), n.ClusterVersion(), want)
@@ -157,7 +157,7 @@ func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 			time.Sleep(time.Minute)
 			wantAwaitsData(t, c, true)
 			if _, err := c.Node(0).Restore(t.Context(), znode.NewMachine().State(), false); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Restore() on the cluster that awaits data = %v, want nil", err)
 			}
 			wantAwaitsData(t, c, false)
 			restartAll(true)
