@@ -68,6 +68,14 @@ func data(s *znode.State, p string) string {
 	return ""
 }
 
+// describeData describes the data at p in s for a failure message. s may be nil.
+func describeData(s *znode.State, p string) string {
+	if s == nil {
+		return "no state"
+	}
+	return fmt.Sprintf("%s = %q at zxid %d", p, data(s, p), s.Zxid)
+}
+
 // linearizable reads through member i.
 func linearizable(t *testing.T, c *raftfsmtest.Cluster, i int, within time.Duration) (*znode.State, error) {
 	t.Helper()
@@ -176,12 +184,12 @@ func TestAClusterElectsALeaderAndTakesWritesOnEveryMember(t *testing.T) {
 					// An acknowledged write is immediately visible in the local state of the member that accepted it.
 					s, err := c.Node(i).State()
 					if err != nil || s.Zxid < r.Zxid || data(s, p) != "x" {
-						t.Fatalf("State() = %v, %v, want it to include the member's own write", s, err)
+						t.Fatalf("State() on %s returned %s, %v, want its own write of x at zxid %d", c.Name(i), describeData(s, p), err, r.Zxid)
 					}
 					for j := range c.Len() {
 						s, err := linearizable(t, c, j, time.Second)
 						if err != nil || data(s, p) != "x" {
-							t.Fatalf("after a write through %s, a read on %s = %v, %v, want it to see the write", c.Name(i), c.Name(j), s, err)
+							t.Fatalf("after a write through %s, a read on %s returned %s, %v, want x", c.Name(i), c.Name(j), describeData(s, p), err)
 						}
 					}
 				}

@@ -84,8 +84,10 @@ func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 	}
 	n.proposals.markSent(n.outbox.take(10, 1000), attempt{term: 6})
 	f.ApplyBatch([]*raft.Log{entryOf(3, 6, 6, 10, p.body)})
-	if o := <-p.done; o.err != nil || o.results[0].Zxid != 1 {
-		t.Errorf("the outcome of the resent proposal is %+v, want zxid 1", o)
+	if o := <-p.done; o.err != nil {
+		t.Errorf("the resent proposal failed with %v, want success", o.err)
+	} else if got := o.results[0].Zxid; got != 1 {
+		t.Errorf("the resent proposal got zxid %d, want 1", got)
 	}
 }
 

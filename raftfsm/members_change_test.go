@@ -138,17 +138,17 @@ func TestAMemberRemovedDuringAPartitionLearnsOfItAndCausesNoElection(t *testing.
 		}
 		c.Heal()
 		c.Eventually("the member learns of its removal", func() bool { return !c.Node(away).IsMember() })
-		for range 2 {
+		for restarts := range 2 {
 			time.Sleep(time.Minute)
 			mustPropose(t, c, leader, sequential("x"))
 			if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-				t.Errorf("the leader or the term changed, want %s to still lead in term %d\n%s", c.Name(leader), term, c.Describe())
+				t.Errorf("after %d restarts of the removed member, the leader or the term changed, want %s to still lead in term %d\n%s", restarts, c.Name(leader), term, c.Describe())
 			}
 			if c.Node(away).IsMember() {
-				t.Error("IsMember() = true on the removed member, want false")
+				t.Errorf("after %d restarts, IsMember() = true on the removed member, want false", restarts)
 			}
 			if _, err := propose(t, c, away, time.Second, sequential("x")); err == nil {
-				t.Error("a write through the removed member succeeded, want an error")
+				t.Errorf("after %d restarts, a write through the removed member succeeded, want an error", restarts)
 			}
 			c.Restart(away)
 		}

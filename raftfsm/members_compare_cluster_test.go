@@ -67,7 +67,7 @@ func TestAFollowerWithADivergedStateStops(t *testing.T) {
 		corruptMembers(t, c, corrupt)
 		s, err := c.Node(corrupt).State()
 		if err != nil || !strings.HasPrefix(data(s, "/a"), "wrong") || s.Zxid != c.States()[leader].Zxid {
-			t.Fatalf("State() = %v, %v, want the forged data at the leader's zxid", s, err)
+			t.Fatalf("State() returned %s, %v, want the forged data at the zxid of the leader, which has %s", describeData(s, "/a"), err, describeData(c.States()[leader], "/a"))
 		}
 		wantFatal(t, c, corrupt)
 		z := mustPropose(t, c, other, znode.PutOp(path("/b"), "x")).Zxid

@@ -365,7 +365,7 @@ func TestAWipedMemberDoesNotVoteForARemovedMember(t *testing.T) {
 		c.Restart(emptied)
 		c.Start(leader)
 		if s, err := linearizable(t, c, emptied, time.Minute); err != nil || data(s, "/x") != "kept" {
-			t.Errorf("a read on the rejoined member (error: %v) did not return the acknowledged value of /x", err)
+			t.Errorf("a read on the rejoined member returned %s, %v, want the acknowledged value %q", describeData(s, "/x"), err, "kept")
 		}
 		c.Converge()
 	})

@@ -28,11 +28,11 @@ func TestObserversServeReadsAndWritesButAreNeverPromotedOrElected(t *testing.T) 
 				}
 				r := mustPropose(t, c, o, znode.PutOp(path("/x"), c.Name(o)))
 				if s, err := c.Node(o).State(); err != nil || s.Zxid < r.Zxid || data(s, "/x") != c.Name(o) {
-					t.Errorf("State() = %v, %v, want it to include the observer's own write", s, err)
+					t.Errorf("State() on %s returned %s, %v, want its own write of its name at zxid %d", c.Name(o), describeData(s, "/x"), err, r.Zxid)
 				}
 				for _, from := range []int{0, 1, 2, observers[0], observers[1]} {
 					if s, err := linearizable(t, c, from, time.Second); err != nil || data(s, "/x") != c.Name(o) {
-						t.Errorf("after a write through %s, a read on %s did not return it (error: %v)", c.Name(o), c.Name(from), err)
+						t.Errorf("a read on %s returned %s, %v, want %q, which that observer wrote", c.Name(from), describeData(s, "/x"), err, c.Name(o))
 					}
 				}
 			}

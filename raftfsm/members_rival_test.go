@@ -285,8 +285,11 @@ func TestAFounderThatAwaitsItsSeedDoesNotYieldToTheOldCluster(t *testing.T) {
 		g.Heal()
 		time.Sleep(claimBound)
 		seed := func() (*znode.State, error) { return backup(t, 0), nil }
-		if g.Node(0).Health().Level != command.Healthy || g.Node(0).Seed(t.Context(), seed) != nil {
-			t.Fatalf("Health() = %v, want a healthy founder on which Seed() succeeds", g.Node(0).Health())
+		if h := g.Node(0).Health(); h.Level != command.Healthy {
+			t.Fatalf("Health() = %v, want a healthy founder", h)
+		}
+		if err := g.Node(0).Seed(t.Context(), seed); err != nil {
+			t.Fatalf("Seed() = %v, want nil", err)
 		}
 		time.Sleep(claimBound)
 		mustPropose(t, g.Cluster, 0, plainPut("/new"))

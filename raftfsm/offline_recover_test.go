@@ -168,7 +168,12 @@ func checkRecoveredMember(t *testing.T, dir string, plan RecoveryPlan, want *zno
 		t.Errorf("zxid %d, time %d, event buffer from zxid %d with length %d; want zxid %d, time at least %d, and an empty buffer from that zxid", s.Zxid, s.Time, s.History.Floor(), s.History.Len(), plan.Lifted, want.Time)
 	}
 	if got, want := treeOf(s), treeOf(want); got != want {
-		t.Errorf("the recovered tree is %.200s, want %.200s", got, want)
+		same := 0
+		for same < min(len(got), len(want)) && got[same] == want[same] {
+			same++
+		}
+		line := strings.LastIndex(got[:same], "\n") + 1
+		t.Errorf("from the first znode that differs, the recovered tree is\n%.400s\nwant\n%.400s", got[line:], want[line:])
 	}
 	r, err := n.Propose(t.Context(), putTxn("after"))
 	if err != nil || r.Zxid != plan.Lifted+1 {
@@ -191,6 +196,7 @@ func TestARecoveryThatIsCutShortIsFinishedByTheNext(t *testing.T) {
 	steps := len((&Recovery{}).steps())
 	for _, p := range []dirHistory{{entries: 50}, {entries: 300, snapshot: 100, second: 200, dropped: 150}, {entries: 60, snapshot: 61, dropped: 61}} {
 		for done := range steps {
+			t.Logf("history %+v, interrupted after %d steps", p, done)
 			dir, want := survivorDir(t, p)
 			r, err := openTestRecovery(dir)
 			if err != nil {

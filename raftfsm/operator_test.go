@@ -316,9 +316,9 @@ func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 					t.Error("no client got the lock")
 				}
 			})
-			for _, ops := range histories {
+			for restores, ops := range histories {
 				if got := porcupine.CheckOperationsTimeout(model(), ops, checkTimeout); got != porcupine.Ok {
-					t.Errorf("the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
+					t.Errorf("after %d restores, the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", restores, got, seed, explain(ops))
 				}
 			}
 		})

@@ -95,8 +95,11 @@ func TestARetryGetsTheStoredOutcomeIfAMemberDiesBeforeResponding(t *testing.T) {
 						t.Fatalf("a read on %s after the retry = %v, want nil", c.Name(i), err)
 					}
 					n := s.Tree.Get(path("/job"))
-					if n == nil || r.Zxid != n.Czxid() || r.Ops[0].Stat() != n.Stat() || n.Stat().Version != 0 {
-						t.Errorf("the retry through %s returned zxid %d and %+v, want those of the znode: %+v", c.Name(i), r.Zxid, r.Ops[0].Stat(), n.Stat())
+					if n == nil {
+						t.Fatalf("after the retry through %s, /job does not exist, want it created", c.Name(i))
+					}
+					if r.Zxid != n.Czxid() || r.Ops[0].Stat() != n.Stat() || n.Stat().Version != 0 {
+						t.Errorf("the retry through %s returned zxid %d and %+v, want those of the znode, at version 0: %+v", c.Name(i), r.Zxid, r.Ops[0].Stat(), n.Stat())
 					}
 				}
 				c.Start(proposer)

@@ -23,7 +23,7 @@ func TestALinearizableReadSeesEveryWriteBeforeIt(t *testing.T) {
 			j := (i / c.Len()) % c.Len()
 			s, err := linearizable(t, c, j, 5*time.Second)
 			if err != nil || data(s, "/a") != fmt.Sprint(i) {
-				t.Fatalf("after %s wrote %d, a read on %s = %q, %v, want that value", c.Name(i%c.Len()), i, c.Name(j), data(s, "/a"), err)
+				t.Fatalf("after %s wrote %d, a read on %s returned %s, %v, want that value", c.Name(i%c.Len()), i, c.Name(j), describeData(s, "/a"), err)
 			}
 		}
 	})
@@ -61,7 +61,7 @@ func TestConcurrentReadsSeeAllAcknowledgedWrites(t *testing.T) {
 					mu.Unlock()
 					s, err := linearizable(t, c, i/3%c.Len(), time.Minute)
 					if err != nil || s.Zxid < want {
-						t.Errorf("a read (error: %v) did not reach the acknowledged zxid %d", err, want)
+						t.Errorf("a read on %s returned %s, %v, want at least the acknowledged zxid %d", c.Name(i/3%c.Len()), describeData(s, "/w0"), err, want)
 						return
 					}
 					time.Sleep(time.Millisecond)
@@ -146,7 +146,7 @@ func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
 		ctx := &waitCountingContext{Context: t.Context()}
 		s, err := c.Node(follower).Linearizable(ctx)
 		if err != nil || data(s, "/a") != "1" {
-			t.Fatalf("the read after the partition did not return /a = 1 (error: %v)", err)
+			t.Fatalf("the read after the partition returned %s, %v, want the data 1", describeData(s, "/a"), err)
 		}
 		if waits := ctx.waits.Load(); waits > 5 {
 			t.Errorf("the reader woke up %d times, want at most 5", waits)
@@ -189,7 +189,7 @@ func TestANewLeaderServesNoReadBeforeItsFirstCommit(t *testing.T) {
 		for _, i := range survivors {
 			readers.Go(func() {
 				if s, err := linearizable(t, c, i, time.Minute); err != nil || data(s, "/a") != "acknowledged" {
-					t.Errorf("a read on %s missed the acknowledged write (error: %v)", c.Name(i), err)
+					t.Errorf("a read on %s returned %s, %v, want the acknowledged write", c.Name(i), describeData(s, "/a"), err)
 				}
 			})
 		}

@@ -16,9 +16,22 @@ import (
 	"holt/tests/tier"
 )
 
-func awaitSettings(c *raftfsmtest.Cluster, want znode.Settings) {
+// awaitSettings waits until all running members have the given settings. A timeout also logs the last ones that differed.
+func awaitSettings(t *testing.T, c *raftfsmtest.Cluster, want znode.Settings) {
+	t.Helper()
+	var mismatch string
+	defer func() {
+		if mismatch != "" {
+			t.Log(mismatch)
+		}
+	}()
 	c.Eventually(fmt.Sprintf("all running members have the settings %+v", want), func() bool {
-		return !slices.ContainsFunc(c.States(), func(s *znode.State) bool { return s != nil && s.Settings != want })
+		states := c.States()
+		mismatch = ""
+		if i := slices.IndexFunc(states, func(s *znode.State) bool { return s != nil && s.Settings != want }); i >= 0 {
+			mismatch = fmt.Sprintf("%s last had the settings %+v", c.Name(i), states[i].Settings)
+		}
+		return mismatch == ""
 	})
 }
 
@@ -47,13 +60,13 @@ func TestTheMemberWithTheLeastCapacityDeterminesTheSizeLimits(t *testing.T) {
 			c.WaitLeader()
 			time.Sleep(10 * time.Second)
 		}
-		awaitSettings(c, znode.Settings{QuotaBytes: 8 * mib})
+		awaitSettings(t, c, znode.Settings{QuotaBytes: 8 * mib})
 
 		capacities[0].HasHistoryBytes = false
 		capacities[observer].QuotaBytes = 1000 * mib
 		c.Restart(0)
 		c.Start(observer)
-		awaitSettings(c, znode.Settings{QuotaBytes: 400 * mib, HistoryBytes: 50 * mib, SurplusBytes: 50 * mib / 8})
+		awaitSettings(t, c, znode.Settings{QuotaBytes: 400 * mib, HistoryBytes: 50 * mib, SurplusBytes: 50 * mib / 8})
 		c.WaitReady()
 		if s := c.Converge(); s.Zxid != 0 {
 			t.Errorf("the changes of settings used %d zxids, want 0", s.Zxid)
@@ -141,6 +154,7 @@ func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	tier.Slow(t)
 	for _, awaits := range [][]bool{{true}, {true, false, false}, {false, false, true}} {
 		withCluster(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {
+			t.Logf("the members start with AwaitData = %v", awaits)
 			restartAll := func(await bool) {
 				for i := range awaits {
 					awaits[i] = await
