@@ -37,12 +37,13 @@ func withConnections(t *testing.T, test func(c *testClients, dial func() *wireCo
 				c.t.Fatal(err)
 			}
 			all = append(all, conn)
-			return &wireConn{conn, c.t, bufio.NewReader(conn)}
+			return &wireConn{Conn: conn, t: c.t, in: bufio.NewReader(conn)}
 		})
 	})
 }
 
 func (c *wireConn) sendRequest(method, target string) testResponse {
+	c.t.Helper()
 	c.sendLines(method+" "+target+" HTTP/1.1", "Host: localhost", "")
 	return c.readResponse(method)
 }

@@ -110,7 +110,8 @@ func (c *testClients) begin(from, request string, body io.Reader) *pendingCall {
 	if length, err := strconv.ParseInt(r.Header.Get("Content-Length"), 10, 64); err == nil {
 		r.ContentLength = length
 	}
-	p := &pendingCall{ResponseRecorder: httptest.NewRecorder(), t: c.t, request: lines[0], done: make(chan struct{})}
+	label := strings.Join(lines, ", ") + " from " + from
+	p := &pendingCall{ResponseRecorder: httptest.NewRecorder(), t: c.t, request: label, done: make(chan struct{})}
 	if r.Header.Get("Unread") != "" {
 		p.unread = c.ctx.Done()
 	}

@@ -197,8 +197,10 @@ func TestStreamsWithManyPathsLeaveRoomForOthers(t *testing.T) {
 		table.Open(&claim, limits.ClientID{Address: netip.MustParseAddr(hog)}, time.Now())
 		claim.Force(limits.StreamPaths, table.Limit(limits.StreamPaths)-3)
 		const watch = "GET /v1/watch?path=/a&path=/b"
-		if c.flood(hog, 1, watch)[0].finished() || c.flood(modest, 1, watch)[0].finished() {
-			t.Error("the first client's stream within the limit or the second client's stream has ended, want both to stay open")
+		for _, client := range []string{hog, modest} {
+			if call := c.flood(client, 1, watch)[0]; call.finished() {
+				t.Errorf("the first stream of %s ended with %+v, want it to stay open", client, call.wait())
+			}
 		}
 		c.do(hog, watch).fails(429, wire.Throttled)
 	})

@@ -21,8 +21,9 @@ import (
 // wireConn is a connection for sending raw HTTP.
 type wireConn struct {
 	net.Conn
-	t  *testing.T
-	in *bufio.Reader
+	t    *testing.T
+	in   *bufio.Reader
+	sent string // the start of the last request, for failure messages
 }
 
 func (s *server) dial() *wireConn {
@@ -33,39 +34,46 @@ func (s *server) dial() *wireConn {
 	}
 	s.t.Cleanup(func() { _ = c.Close() })
 	_ = c.SetDeadline(time.Now().Add(hangTimeout))
-	return &wireConn{c, s.t, bufio.NewReader(c)}
+	return &wireConn{Conn: c, t: s.t, in: bufio.NewReader(c)}
 }
 
 // sendLines sends lines, each with CRLF.
 func (c *wireConn) sendLines(lines ...string) {
 	c.t.Helper()
-	if _, err := io.WriteString(c.Conn, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
-		c.t.Fatalf("sending %.200q failed: %v, want an open connection", lines, err)
+	c.sent = strings.Join(lines, "\r\n") + "\r\n"
+	if _, err := io.WriteString(c.Conn, c.sent); err != nil {
+		c.t.Fatalf("sending %.200q failed: %v, want an open connection", c.sent, err)
 	}
 }
 
 // send writes text and ignores errors, because the server may have closed the connection.
 func (c *wireConn) send(text string) { _, _ = io.WriteString(c.Conn, text) }
 
+// sendRaw is like send, for text that begins a request.
+func (c *wireConn) sendRaw(request string) {
+	c.sent = request
+	c.send(request)
+}
+
 // readResponse reads the response to a request with the given method.
 func (c *wireConn) readResponse(method string) testResponse {
 	c.t.Helper()
 	res, err := http.ReadResponse(c.in, &http.Request{Method: method})
 	if err != nil {
-		c.t.Fatalf("reading the response to %s failed: %v, want a response", method, err)
+		c.t.Fatalf("reading the response to %.200q failed: %v, want a response", c.sent, err)
 	}
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
-		c.t.Fatalf("reading the body of the %d response to %s failed: %v, want a complete body", res.StatusCode, method, err)
+		c.t.Fatalf("reading the body of the %d response to %.200q failed: %v, want a complete body", res.StatusCode, c.sent, err)
 	}
-	return testResponse{c.t, method, res.StatusCode, res.Header, string(b)}
+	return testResponse{c.t, fmt.Sprintf("%.200q", c.sent), res.StatusCode, res.Header, string(b)}
 }
 
 // isClosed waits until the server has hung up.
 func (c *wireConn) isClosed() {
 	c.t.Helper()
 	if n, err := io.Copy(io.Discard, c.in); n > 0 || isTimeout(err) {
-		c.t.Errorf("read %d more bytes and then %v, want the server to close the connection", n, err)
+		c.t.Errorf("after %.200q, read %d more bytes and then %v, want the server to close the connection", c.sent, n, err)
 	}
 }
 
@@ -161,7 +169,7 @@ func TestTruncatedBodyChangesNothing(t *testing.T) {
 		"POST /v1/txn HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{\"ops\":[{\"op\":\"create\",\"path\":\"/a\"}]}",
 	} {
 		c := s.dial()
-		c.send(request)
+		c.sendRaw(request)
 		if err := c.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +177,7 @@ func TestTruncatedBodyChangesNothing(t *testing.T) {
 		c.isClosed()
 	}
 	c := s.dial()
-	c.send(putRequestLine + "\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n")
+	c.sendRaw(putRequestLine + "\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n")
 	c.readResponse("PUT").fails(400, wire.BadArguments)
 	if s.Proposed() > 0 {
 		t.Errorf("the truncated and malformed bodies caused %d proposals, want 0", s.Proposed())
@@ -226,7 +234,7 @@ func TestStatusOfMalformedAndUnusualHTTPRequests(t *testing.T) {
 		"PUT /v1/znodes/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n": 400,
 	} {
 		c := s.dial()
-		c.send(request)
+		c.sendRaw(request)
 		if a := c.readResponse("GET"); a.status != status {
 			t.Errorf("%.80q: status %d, want %d: %s", request, a.status, status, a.body)
 		}

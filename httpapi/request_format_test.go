@@ -18,9 +18,9 @@ func TestOnlyValidUTF8HasACharset(t *testing.T) {
 		{"\uFEFF{}", binary}, {"\uFEFF" + long, binary}, {"a\uFEFF", text}, // Only a leading U+FEFF is a byte order mark.
 	} {
 		s.do("PUT /v1/znodes/a\n\n" + c.data).is(200)
-		s.do("GET /v1/znodes/a").wantBody(c.data).has("Content-Type", c.want).
+		s.do("GET /v1/znodes/a").inCase("data %.20q of %d bytes", c.data, len(c.data)).wantBody(c.data).has("Content-Type", c.want).
 			has("X-Content-Type-Options", "nosniff").has("Content-Security-Policy", "sandbox")
-		s.do("HEAD /v1/znodes/a").has("Content-Type", c.want)
+		s.do("HEAD /v1/znodes/a").inCase("data %.20q of %d bytes", c.data, len(c.data)).has("Content-Type", c.want)
 	}
 	s.do("GET /v1/documents/a?format=yaml").is(200).has("Content-Type", "application/yaml; charset=utf-8")
 }

@@ -33,7 +33,7 @@ func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) 
 	return s, func(n int) []map[string]any {
 		t.Helper()
 		var lines []map[string]any
-		eventually(t, "the requests are logged", func() bool {
+		logged := patiently.Until(func() bool {
 			lines = nil
 			for line := range strings.Lines(log.String()) {
 				var l map[string]any
@@ -46,6 +46,9 @@ func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) 
 			}
 			return len(lines) >= n
 		})
+		if !logged {
+			t.Fatalf("timed out with %d requests in the access log, want %d:\n%s", len(lines), n, log)
+		}
 		return lines
 	}
 }
@@ -196,7 +199,9 @@ func startAudited(t *testing.T) *auditedServer {
 // next waits for the next line of the audit log.
 func (s *auditedServer) next() (r audit.Record) {
 	s.t.Helper()
-	eventually(s.t, "the audit log has another line", func() bool { return strings.Count(s.output.String(), "\n") > s.checked })
+	if !patiently.Until(func() bool { return strings.Count(s.output.String(), "\n") > s.checked }) {
+		s.t.Fatalf("timed out waiting for line %d of the audit log, which contains:\n%s", s.checked+1, s.output.String())
+	}
 	if err := json.Unmarshal([]byte(strings.Split(s.output.String(), "\n")[s.checked]), &r); err != nil {
 		s.t.Fatalf("decoding line %d of the audit log: %v\n%s", s.checked+1, err, s.output.String())
 	}

@@ -147,6 +147,7 @@ func TestRevocationEndsOpenRequests(t *testing.T) {
 					ended, pipeline := r.openAll(c.login(r))
 					c.change(r)
 					if active { // These happen before the next periodic check.
+						t.Log("a write, a lock release and a pipeline line follow the change")
 						r.do("set /a secret")
 						r.run(nil, znode.CloseSessionOp(r.holder))
 						_, _ = io.WriteString(pipeline, `{"op":"create","path":"/late"}`+"\n")

@@ -12,8 +12,12 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
+
+// patiently polls like eventually, for helpers that report their last observation on a timeout.
+var patiently = testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}
 
 // poll starts a long poll, and returns once the server is waiting for a change.
 func (s *server) poll(request string) <-chan testResponse {
@@ -24,7 +28,15 @@ func (s *server) poll(request string) <-chan testResponse {
 		defer close(answered)
 		answered <- s.do(request)
 	}()
-	eventually(s.t, "the poll "+request+" is waiting", func() bool { n, _ := s.Hub.Streams(); return n == before+1 })
+	var n int
+	if !patiently.Until(func() bool { n, _ = s.Hub.Streams(); return n == before+1 }) {
+		select {
+		case a := <-answered:
+			s.t.Fatalf("the poll %q returned %d %s, want it to wait", request, a.status, a.body)
+		default:
+			s.t.Fatalf("timed out with %d subscriptions after the poll %q, want %d", n, request, before+1)
+		}
+	}
 	return answered
 }
 

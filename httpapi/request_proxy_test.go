@@ -97,7 +97,7 @@ func TestMalformedHTTPGetsAProblemResponse(t *testing.T) {
 		"PUT /v1/znodes/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: gzip\r\n\r\n":                          {501, wire.NotImplemented, "transfer encoding"},
 	} {
 		c := s.dial()
-		c.send(request)
+		c.sendRaw(request)
 		if p := c.readResponse("GET").fails(want.status, want.code); !strings.Contains(p.Detail, want.wantDetail) {
 			t.Errorf("%.60q returned the detail %q, want it to contain %q", request, p.Detail, want.wantDetail)
 		}

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -13,6 +14,12 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 )
+
+// inCase adds the description of a test case to failure messages, for cases that the request does not identify.
+func (a testResponse) inCase(format string, args ...any) testResponse {
+	a.request += " (" + fmt.Sprintf(format, args...) + ")"
+	return a
+}
 
 // An unknown route gets 404, an unsupported method 405, and an invalid parameter, header or body 400.
 func TestInvalidRequestsReturnAProblemAndProposeNothing(t *testing.T) {
@@ -153,7 +160,7 @@ func TestWriteErrorsDistinguishNotAppliedFromUnknown(t *testing.T) {
 			s := start(t, func(c *apitest.Config) { c.WriteWait = 5 * time.Millisecond })
 			s.do("PUT /v1/znodes/a").is(201)
 			s.Fail(c.faults)
-			a := s.do(w)
+			a := s.do(w).inCase("with the faults %+v", c.faults)
 			p := a.fails(c.status, c.code)
 			after := a.header.Get("Retry-After")
 			if p.Retryable != c.retryable || (after != "") != c.retryable || c.retryable && !strings.Contains("1 2 3", after) {

@@ -43,7 +43,7 @@ func TestKeepaliveDelayDependsOnPauseAndTimeout(t *testing.T) {
 			c.t.Fatal(err)
 		}
 		defer pipe.Close()
-		conn, keepalive := &wireConn{pipe, c.t, bufio.NewReader(pipe)}, ""
+		conn, keepalive := &wireConn{Conn: pipe, t: c.t, in: bufio.NewReader(pipe)}, ""
 		for _, tt := range []struct{ timeout, pause, want time.Duration }{
 			{10 * time.Second, 0, 0},
 			{10 * time.Second, time.Second, 100 * time.Millisecond},

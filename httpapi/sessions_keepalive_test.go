@@ -65,7 +65,7 @@ func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {
 		{"application/x-ndjson", id + " " + id}, {"application/x-ndjson", o.Owner}, {"application/x-ndjson", id + "\n{}"},
 		{"application/x-www-form-urlencoded", ""},
 	} {
-		s.do("POST /v1/keepalive\nContent-Type: "+c.media+"\n\n"+c.body).fails(400, wire.BadArguments)
+		s.do("POST /v1/keepalive\nContent-Type: "+c.media+"\n\n"+c.body).inCase("body %q", c.body).fails(400, wire.BadArguments)
 	}
 	if p := s.do("POST /v1/keepalive\n\n["+id+`,"s1"]`).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "entry 1") || strings.Contains(p.Detail, o.ID) {
 		t.Errorf("the detail is %q, want it to name entry 1 and no session ID", p.Detail)

@@ -77,7 +77,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	before := s.bytes()
 	refused := func(what, b string) {
 		t.Helper()
-		if p := s.put("?replace=true", b).fails(400, wire.BadArguments); p.Detail == "" {
+		if p := s.put("?replace=true", b).inCase("backup %q", what).fails(400, wire.BadArguments); p.Detail == "" {
 			t.Errorf("backup %q was rejected without a detail", what)
 		}
 	}
@@ -119,7 +119,7 @@ func TestRestoreErrorsMapToHTTPStatuses(t *testing.T) {
 		errors.New("a bug"):     {500, wire.Internal},
 	} {
 		s.Fail(apitest.Faults{Propose: fmt.Errorf("restoring: %w", err)})
-		s.put("", backup).fails(want.status, want.code)
+		s.put("", backup).inCase("the proposal fails with %q", err).fails(want.status, want.code)
 	}
 	s.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 	s.put("", backup).fails(503, wire.NoLeader)

@@ -308,7 +308,7 @@ func TestImportRetriesTransientErrors(t *testing.T) {
 		}()
 		eventually(t, "the proposal is retried", func() bool { return s.Asked() >= before+3 })
 		s.Fail(apitest.Faults{})
-		(<-done).wantImportCounts("2 0 0 0 0 2")
+		(<-done).inCase("after the faults %+v", f).wantImportCounts("2 0 0 0 0 2")
 	}
 	s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	p := s.do(put("/y", leaf("/a", ""), leaf("/a/b", ""))).fails(504, wire.OutcomeUnknown)
@@ -343,7 +343,7 @@ func TestOnlyTheSuperuserMayImportVersionsAndTimes(t *testing.T) {
 		leaf("/a", "no stat"), strings.Replace(line, `"data":""`, `"data":"x"`, 1), strings.Replace(line, `"version":7`, `"version":-1`, 1),
 		strings.Replace(line, "9000", "9223372036854775807", 1),
 	} {
-		s.do(put("/a?preserve=true"+basic("root"), bad)).fails(400, wire.BadArguments)
+		s.do(put("/a?preserve=true"+basic("root"), bad)).inCase("line %s", bad).fails(400, wire.BadArguments)
 	}
 	if s.bytes() != before {
 		t.Error("a rejected import changed the state")

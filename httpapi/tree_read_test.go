@@ -72,7 +72,7 @@ func (a testResponse) tree() (lines []wire.TreeLine) {
 	a.t.Helper()
 	a.is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	for text := range strings.Lines(a.body) {
-		lines = append(lines, read[wire.TreeLine](testResponse{t: a.t, body: text}))
+		lines = append(lines, read[wire.TreeLine](testResponse{t: a.t, request: a.request, body: text}))
 	}
 	return lines
 }
