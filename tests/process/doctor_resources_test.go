@@ -88,6 +88,10 @@ func TestDoctorAndMetricsReportAnExpiringCAInTheChain(t *testing.T) {
 	m, dir := bin.NewMember(t, "a"), t.TempDir()
 	certificates(t, dir, "a")
 	ageCertificate(t, dir, "ca", time.Hour)
+	ca, err := tls.LoadX509KeyPair(dir+"/ca.crt", dir+"/ca.key")
+	if err != nil {
+		t.Fatal(err)
+	}
 	m.Env["HOLT_TLS_CERT"] = dir + "/a.crt"
 	m.Env["HOLT_TLS_KEY"] = dir + "/a.key"
 	m.Env["HOLT_TLS_OPTIONAL"] = "true"
@@ -96,8 +100,8 @@ func TestDoctorAndMetricsReportAnExpiringCAInTheChain(t *testing.T) {
 	m.Start().Ready()
 	o.awaitFinding(wire.Critical, "certificate", "in the chain of HOLT_TLS_CERT of a expires in")
 	const labels = `{of="certificate",use="clients"}`
-	if left := time.Until(time.Unix(int64(m.Metric("holt_certificate_expiry_timestamp_seconds"+labels)), 0)); left > time.Hour {
-		t.Errorf("the expiry metric says that the chain expires in %v, want at most the hour that the CA has left", left)
+	if got, want := int64(m.Metric("holt_certificate_expiry_timestamp_seconds"+labels)), ca.Leaf.NotAfter.Unix(); got != want {
+		t.Errorf("the expiry metric says that the chain expires at Unix time %d, want the CA's expiry, %d", got, want)
 	}
 	if days := m.Metric("holt_certificate_lifetime_seconds"+labels) / 86400; days < 89 || days > 91 {
 		t.Errorf("the metric gives a lifetime of %.1f days, want 90", days)
