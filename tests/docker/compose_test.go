@@ -100,9 +100,9 @@ func startBrowser(t *testing.T) *ui.Browser {
 // A new user opens the web UI. It is served by the leader, which is the hardest case when that container stops.
 func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
 	browser := startBrowser(t)
-	harness.Eventually(t, harness.ReadyTime, "holt doctor has no warning", func() bool {
+	harness.EventuallyObserved(t, harness.ReadyTime, "holt doctor has no warning", func() (any, bool) {
 		_, err := docker.Docker("exec", container(t, "holt-1"), "/holt", "doctor")
-		return err == nil
+		return err, err == nil
 	})
 	leader := awaitLeader(t, c)
 	p := browser.Open(t, leader.URL+"/ui/", ui.Options{NoRoute: true})

@@ -16,9 +16,9 @@ import (
 func (s *workload) verify() {
 	s.t.Helper()
 	var status int
-	harness.Eventually(s.t, harness.SettleTime, "a member reports the session's state", func() bool {
+	harness.EventuallyObserved(s.t, harness.SettleTime, "reading the session returns 200 or 410", func() (any, bool) {
 		status, _, _ = s.c.Members[0].Get("/v1/sessions/" + s.sessionID)
-		return status == http.StatusOK || status == http.StatusGone
+		return status, status == http.StatusOK || status == http.StatusGone
 	})
 	if status == http.StatusGone {
 		s.t.Error("the session expired although it was being renewed")

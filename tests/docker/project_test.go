@@ -107,19 +107,22 @@ const healthPause = time.Second
 
 func awaitHealth(t *testing.T, id, want string) {
 	t.Helper()
-	harness.Eventually(t, harness.ReadyTime, "container "+id+" is "+want, func() bool {
-		if must(t, "inspect", "--format", "{{.State.Health.Status}}", id) == want {
-			return true
+	harness.EventuallyObserved(t, harness.ReadyTime, "container "+id+" is "+want, func() (any, bool) {
+		health := must(t, "inspect", "--format", "{{.State.Health.Status}}", id)
+		if health != want {
+			sleep(t.Context(), healthPause)
 		}
-		sleep(t.Context(), healthPause)
-		return false
+		return health, health == want
 	})
 }
 
 // awaitReady waits until a member accepts requests. Docker's health status follows some seconds later.
 func awaitReady(t *testing.T, m *harness.Member) {
 	t.Helper()
-	harness.Eventually(t, harness.ReadyTime, m.Name+" is ready", func() bool { return m.Status("/readyz") == http.StatusOK })
+	harness.EventuallyObserved(t, harness.ReadyTime, "/readyz on "+m.Name+" returns 200", func() (any, bool) {
+		status := m.Status("/readyz")
+		return status, status == http.StatusOK
+	})
 }
 
 // awaitLeader waits until a member reports that it is the leader, and returns it.

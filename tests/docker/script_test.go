@@ -248,7 +248,10 @@ func (s *workload) renew(ctx context.Context) {
 func (s *workload) awaitWrites(n int) {
 	s.t.Helper()
 	from := s.writes()
-	harness.Eventually(s.t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return s.writes() >= from+n || s.t.Failed() })
+	harness.EventuallyObserved(s.t, harness.SettleTime, fmt.Sprintf("%d more writes are acknowledged", n), func() (any, bool) {
+		added := s.writes() - from
+		return added, added >= n || s.t.Failed()
+	})
 }
 
 func (s *workload) writes() int {

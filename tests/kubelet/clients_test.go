@@ -141,8 +141,9 @@ func (c *cluster) startS3() (backups func() int) {
 	c.bin.StartProgram(c.t, env, program, "server", "--quiet", "--address", address, c.t.TempDir())
 	s3, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(id, secret, "")})
 	check(c.t, err)
-	harness.Eventually(c.t, stepTime, "MinIO has the bucket", func() bool {
-		return s3.MakeBucket(c.t.Context(), "backups", minio.MakeBucketOptions{}) == nil
+	harness.EventuallyObserved(c.t, stepTime, "MinIO has the bucket", func() (any, bool) {
+		err := s3.MakeBucket(c.t.Context(), "backups", minio.MakeBucketOptions{})
+		return err, err == nil
 	})
 	c.data["Secret/s3"] = map[string]string{"AWS_ACCESS_KEY_ID": id, "AWS_SECRET_ACCESS_KEY": secret, "AWS_EC2_METADATA_DISABLED": "true"}
 	c.helmArgs = append(c.helmArgs, "--set", "backup.location=s3://backups/holt,backup.existingSecret=s3,backup.every=1m,backup.endpoint=http://"+address)

@@ -139,12 +139,19 @@ func (c *controlPlane) await(condition string, holds func() bool) {
 // awaitRollout waits until the voters' StatefulSet has that many pods, and all are ready and up to date.
 func (c *controlPlane) awaitRollout(count int) {
 	c.t.Helper()
+	var last string
+	defer func() {
+		if c.t.Failed() {
+			c.t.Log("the StatefulSet was last seen as", last)
+		}
+	}()
 	c.await(fmt.Sprintf("%d pods are ready and up to date", count), func() bool {
 		var set struct {
 			Metadata struct{ Generation int }
 			Status   struct{ ObservedGeneration, Replicas, UpdatedReplicas, ReadyReplicas int }
 		}
 		check(c.t, json.Unmarshal(c.kube.Must("GET", statefulSetPath+"holt", ""), &set))
+		last = fmt.Sprintf("%+v, with %d pods on the node", set, len(c.pods))
 		s := set.Status
 		return s.ObservedGeneration == set.Metadata.Generation && s.Replicas == count && s.UpdatedReplicas == count &&
 			s.ReadyReplicas == count && len(c.pods) == count

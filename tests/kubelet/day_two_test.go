@@ -142,8 +142,9 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 			c.t.Errorf("with two pods scaled away, holt doctor printed %q, want a mention of kubectl scale", output)
 		}
 		c.wantMembers(five, "")
-		_, err = c.connect().Stat(c.t.Context(), "/kept", client.Linearizable)
-		check(c.t, err)
+		if _, err := c.connect().Stat(c.t.Context(), "/kept", client.Linearizable); err != nil {
+			c.t.Fatalf("Stat(/kept) after kubectl scale failed: %v, want the znode to exist", err)
+		}
 
 		c.t.Log("the first three volumes are lost while the other pods are unreachable, and then running")
 		c.loseVolumes("holt-0", "holt-1", "holt-2")
@@ -162,8 +163,9 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 		c.create("holt-3", "holt-4")
 		c.upgrade("replicas=5")
 		c.wantMembers(five, "")
-		_, err = c.connect().Stat(c.t.Context(), "/kept", client.Linearizable)
-		check(c.t, err)
+		if _, err := c.connect().Stat(c.t.Context(), "/kept", client.Linearizable); err != nil {
+			c.t.Fatalf("Stat(/kept) after holt recover failed: %v, want the znode to exist", err)
+		}
 	})
 }
 

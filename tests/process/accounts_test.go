@@ -66,8 +66,9 @@ func TestAccountsTakeEffectOnEveryMemberAtOnce(t *testing.T) {
 			check(root.RevokeToken(ctx, "ann", previous.ID))
 			everywhere(client.Config{Token: previous.Secret}, client.AuthFailed, c.Members...)
 		}
-		_, err = service.Put(ctx, fmt.Sprint("/written", i), nil, client.CreateOnly())
-		check(err)
+		if _, err := service.Put(ctx, fmt.Sprint("/written", i), nil, client.CreateOnly()); err != nil {
+			t.Fatalf("a write with the token file after %d rotations failed: %v, want it to succeed", i, err)
+		}
 		previous = token
 	}
 

@@ -2,6 +2,7 @@ package process
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,10 +19,10 @@ import (
 // awaitTimeline waits until a member's timeline has an entry that contains each of the texts, and returns it.
 func awaitTimeline(t *testing.T, m *harness.Member, texts ...string) (timeline wire.Timeline) {
 	t.Helper()
-	harness.Eventually(t, harness.SettleTime, "the timeline has "+strings.Join(texts, ", "), func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, "the timeline has "+strings.Join(texts, ", "), func() (any, bool) {
 		status, body := sendAsUser(t, m, "root", "root", "GET", "/v1/diagnosis/timeline", "")
 		missing := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(body, text) })
-		return status == http.StatusOK && !missing && json.Unmarshal([]byte(body), &timeline) == nil
+		return fmt.Sprintf("status %d: %s", status, body), status == http.StatusOK && !missing && json.Unmarshal([]byte(body), &timeline) == nil
 	})
 	return timeline
 }

@@ -40,7 +40,10 @@ func TestAMissingPermissionIsNotReportedAsDamage(t *testing.T) {
 	}
 	o.must("ln -s data link && " + forbid + "data/raft.db")
 	_, out := o.run(holt + "check link")
-	_, advised, _ := strings.Cut(strings.TrimSpace(out), "run: ")
+	_, advised, ok := strings.Cut(strings.TrimSpace(out), "run: ")
+	if !ok {
+		t.Fatalf("holt check through a symbolic link printed %q, want a command to run", out)
+	}
 	o.must(advised + " && " + holt + "check link")
 }
 
@@ -56,9 +59,9 @@ func TestRecoveryIsNotAdvisedForEmptyDirectories(t *testing.T) {
 	o := newOperator(t, harness.Env{"HOLT_ENDPOINTS": first.URL})
 	_, doctor := o.run("holt doctor")
 	_, _, read := first.Get("/v1/znodes/a?consistency=local")
-	for _, out := range []string{doctor, read, c.Members[1].Log.String()} {
+	for source, out := range map[string]string{"holt doctor": doctor, "the read": read, "the log": c.Members[1].Log.String()} {
 		if !strings.Contains(out, advice) || strings.Contains(out, "holt recover") {
-			t.Errorf("the advice is %q, want it to suggest a start %s, and no recovery", out, advice)
+			t.Errorf("the advice of %s is %q, want it to suggest a start %s, and no recovery", source, out, advice)
 		}
 	}
 }

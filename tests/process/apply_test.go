@@ -131,14 +131,14 @@ func TestTraefikServesARouteFromAnAppliedFile(t *testing.T) {
 	address := zktest.FreeAddrs(t, 1)[0]
 	browser := &http.Client{Timeout: harness.ReadyTime}
 	awaitPath := func(want string) {
-		harness.Eventually(t, harness.ReadyTime, "Traefik forwards to "+want, func() bool {
+		harness.EventuallyObserved(t, harness.ReadyTime, "Traefik forwards to "+want, func() (any, bool) {
 			response, err := browser.Get("http://" + address + "/shop/cart")
 			if err != nil {
-				return false
+				return err, false
 			}
 			defer response.Body.Close()
 			body, err := io.ReadAll(response.Body)
-			return err == nil && string(body) == want
+			return fmt.Sprintf("%s %q, error %v", response.Status, body, err), err == nil && string(body) == want
 		})
 	}
 	routes := fmt.Sprintf(traefikRoutes, backend.URL)

@@ -30,13 +30,14 @@ func TestEncryptedBackupsWorkWithTheAgeProgramAndDamagedOnesChangeNothing(t *tes
 		}
 		damaged := bytes.Clone(b)
 		damaged[len(b)/2] ^= 1
-		for _, bad := range [][]byte{damaged, b[:len(b)-1], b[:len(b)/2]} {
-			if err := os.WriteFile(filepath.Join(o.dir, "bad"), bad, 0o600); err != nil {
+		for damage, bad := range map[string][]byte{"flipped": damaged, "shortened": b[:len(b)-1], "halved": b[:len(b)/2]} {
+			file := name + "-" + damage
+			if err := os.WriteFile(filepath.Join(o.dir, file), bad, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			message := map[string]string{"plain": "not a valid", "encrypted": "truncated, damaged"}[name]
-			o.wantFailure("holt snapshot restore --replace bad --identity key.txt", message)
-			o.wantFailure("holt export / --from-snapshot bad --identity key.txt", message)
+			o.wantFailure("holt snapshot restore --replace "+file+" --identity key.txt", message)
+			o.wantFailure("holt export / --from-snapshot "+file+" --identity key.txt", message)
 		}
 	}
 	o.wantFailure(`holt snapshot save unencrypted --recipient "$UNSET"`, "must not be empty")

@@ -3,6 +3,7 @@ package process
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"os/exec"
@@ -89,14 +90,16 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 	if err := json.Unmarshal([]byte(o.must("holt stat / --consistency linearizable >/dev/null; holt cluster --json")), &cluster); err != nil {
 		o.t.Fatal(err)
 	}
-	harness.Eventually(o.t, harness.SettleTime, "the current state is backed up", func() bool {
-		for _, found = range o.list(location) {
+	what := fmt.Sprintf("%s has a backup of lineage %s at zxid %d or later", location, cluster.Lineage, cluster.Zxid)
+	harness.EventuallyObserved(o.t, harness.SettleTime, what, func() (any, bool) {
+		backups := o.list(location)
+		for _, found = range backups {
 			if found.Lineage == cluster.Lineage && found.Zxid >= cluster.Zxid {
-				return true
+				return backups, true
 			}
 		}
 		time.Sleep(200 * time.Millisecond)
-		return false
+		return backups, false
 	})
 	return found
 }

@@ -50,8 +50,9 @@ func startMinIO(t *testing.T) harness.Env {
 	if err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, harness.ReadyTime, "MinIO has the bucket", func() bool {
-		return s3.MakeBucket(t.Context(), "backups", minio.MakeBucketOptions{}) == nil
+	harness.EventuallyObserved(t, harness.ReadyTime, "MinIO has the bucket", func() (any, bool) {
+		err := s3.MakeBucket(t.Context(), "backups", minio.MakeBucketOptions{})
+		return err, err == nil
 	})
 	return env
 }

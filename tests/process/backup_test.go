@@ -126,8 +126,11 @@ func TestABackupOfABusyClusterIsRestoredIntoAFreshOne(t *testing.T) {
 			if current != nil {
 				t.Errorf("the ephemeral znode %s was restored, want it omitted", n.Path())
 			}
-		case current == nil || current.Data() != n.Data() || current.Version() != n.Version() || current.Czxid() != n.Czxid():
-			t.Errorf("after the restore, %s is missing or differs from the backup in its data, version or czxid", n.Path())
+		case current == nil:
+			t.Errorf("after the restore, %s is missing, want every persistent znode of the backup", n.Path())
+		case current.Data() != n.Data() || current.Version() != n.Version() || current.Czxid() != n.Czxid():
+			t.Errorf("after the restore, %s has version %d and czxid %d (same data: %t), want the backup's version %d, czxid %d and data",
+				n.Path(), current.Version(), current.Czxid(), current.Data() == n.Data(), n.Version(), n.Czxid())
 		}
 	}
 	if out := runSnapshot(t, exitRefused, "restore", file, endpoints(fresh, 0)); !strings.Contains(out, "--replace") {
@@ -361,18 +364,20 @@ func TestADamagedBackupIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	file, bad := filepath.Join(dir, "good"), filepath.Join(dir, "bad")
+	file := filepath.Join(dir, "good")
 	runSnapshot(t, 0, "save", file, endpoints(c, 0))
 	good, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	before := c.Zxid()
+	var bad string // Its name identifies the damage in failure messages.
 	for i := range 12 {
 		at := i * (len(good) - 1) / 11
 		flipped := bytes.Clone(good)
 		flipped[at] ^= 1 << (i % 8)
 		for damage, b := range map[string][]byte{"cut": good[:at], "flipped": flipped} {
+			bad = filepath.Join(dir, fmt.Sprintf("%s-at-%d", damage, at))
 			if err := os.WriteFile(bad, b, 0o600); err != nil {
 				t.Fatal(err)
 			}

@@ -150,7 +150,10 @@ func (ch *churn) count() int {
 func (ch *churn) awaitWrites(n int) {
 	ch.t.Helper()
 	from := ch.count()
-	harness.Eventually(ch.t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return ch.count() >= from+n })
+	harness.EventuallyObserved(ch.t, harness.SettleTime, fmt.Sprintf("%d more writes are acknowledged", n), func() (any, bool) {
+		added := ch.count() - from
+		return added, added >= n
+	})
 }
 
 // end stops the writers, and then writes and deletes every child so that every stream gets a final event. It returns the

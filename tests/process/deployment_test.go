@@ -165,13 +165,14 @@ func deploy(tb testing.TB, size int, followMembers bool) float64 {
 		release++
 		_, err := operator.PutDocument(tb.Context(), "/app", fmt.Sprintf("{release: %d, instances: {}, leader: {}}", release), client.DocumentOptions{})
 		f.check(err)
-		harness.Eventually(tb, 5*time.Minute, "every instance has the release, is registered and is a candidate", func() bool {
+		what := fmt.Sprintf("all %d instances have release %d, are registered and are candidates", len(instances), release)
+		harness.EventuallyObserved(tb, 5*time.Minute, what, func() (any, bool) {
 			for _, path := range []string{"/app/instances", "/app/leader"} {
 				if z, err := operator.Stat(tb.Context(), path, client.Linearizable); err != nil || int(z.Stat.NumChildren) != len(instances) {
-					return false
+					return fmt.Sprintf("Stat(%s) = %+v, %v", path, z, err), false
 				}
 			}
-			return !slices.ContainsFunc(instances, func(in *instance) bool {
+			return "an instance has an outdated release or list of members", !slices.ContainsFunc(instances, func(in *instance) bool {
 				return in.config.Get() != release || followMembers && len(in.members.List()) != size
 			})
 		})

@@ -54,7 +54,9 @@ func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 	}
 	_, err = c.Put(t.Context(), "/fill0", fillData(0), client.Any())
 	var e *client.Error
-	if errors.As(err, &e); e.Problem.Status != 507 {
+	if !errors.As(err, &e) {
+		t.Errorf("a set on the full disk returned %v, want an error with status 507", err)
+	} else if e.Problem.Status != 507 {
 		t.Errorf("a set on the full disk returned status %d, want 507", e.Problem.Status)
 	}
 	for _, i := range []int{0, n / 2, n - 1} {

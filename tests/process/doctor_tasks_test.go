@@ -25,8 +25,9 @@ func (o *onCall) awaitFailingTask(m *harness.Member, task, cause string) wire.Fi
 	o.t.Helper()
 	f := o.awaitFinding(wire.Warning, "task_failing", "the task "+task+" of "+m.Name)
 	o.awaitFinding(wire.Warning, "task_failing", cause)
-	harness.Eventually(o.t, harness.SettleTime, "the metric and the log report "+task, func() bool {
-		return taskMetric(m, task) == 1 && m.Log.Has("task="+task, cause)
+	harness.EventuallyObserved(o.t, harness.SettleTime, "the metric and the log report "+task, func() (any, bool) {
+		metric, logged := taskMetric(m, task), m.Log.Has("task="+task, cause)
+		return fmt.Sprintf("holt_task_failing = %v, %q logged: %t", metric, cause, logged), metric == 1 && logged
 	})
 	return f
 }

@@ -34,13 +34,18 @@ func newOnCall(t *testing.T, m *harness.Member) *onCall {
 	return &onCall{o, m}
 }
 
+// describeExit describes the result of a command for a failure message.
+func describeExit(status int, out string) string {
+	return fmt.Sprintf("exit status %d and the output:\n%s", status, out)
+}
+
 // findings returns the findings of GET /v1/diagnosis.
 func (o *onCall) findings() []wire.Finding {
 	o.t.Helper()
 	var d wire.Diagnosis
-	harness.Eventually(o.t, harness.SettleTime, "GET /v1/diagnosis succeeds", func() bool {
+	harness.EventuallyObserved(o.t, harness.SettleTime, "GET /v1/diagnosis succeeds", func() (any, bool) {
 		status, body := sendAsUser(o.t, o.member, "root", "root", "GET", "/v1/diagnosis", "")
-		return status == http.StatusOK && json.Unmarshal([]byte(body), &d) == nil
+		return fmt.Sprintf("status %d: %s", status, body), status == http.StatusOK && json.Unmarshal([]byte(body), &d) == nil
 	})
 	return d.Findings
 }
@@ -49,17 +54,17 @@ func (o *onCall) findings() []wire.Finding {
 // text.
 func (o *onCall) awaitFinding(severity wire.Severity, check, text string) (found wire.Finding) {
 	o.t.Helper()
-	harness.Eventually(o.t, harness.SettleTime, fmt.Sprintf("the %s finding %s with %q is reported", severity, check, text), func() bool {
+	harness.EventuallyObserved(o.t, harness.SettleTime, fmt.Sprintf("the %s finding %s with %q is reported", severity, check, text), func() (any, bool) {
 		all := o.findings()
 		i := slices.IndexFunc(all, func(f wire.Finding) bool {
 			return f.Severity == severity && f.Check == check && strings.Contains(f.Summary, text)
 		})
 		if i < 0 {
-			return false
+			return all, false
 		}
 		found = all[i]
 		status, out := o.run("holt doctor")
-		return status == findingsStatus && strings.Contains(out, strings.ToUpper(string(severity))+" "+check+", since ") &&
+		return describeExit(status, out), status == findingsStatus && strings.Contains(out, strings.ToUpper(string(severity))+" "+check+", since ") &&
 			strings.Contains(out, text) && strings.Contains(out, "next: "+found.Action)
 	})
 	if found.Action == "" || found.Since.IsZero() || found.Since.After(time.Now()) {
@@ -72,12 +77,14 @@ func (o *onCall) awaitFinding(severity wire.Severity, check, text string) (found
 // because a busy machine can have a slow disk or frequent elections.
 func (o *onCall) awaitCleared(checks ...string) {
 	o.t.Helper()
-	harness.Eventually(o.t, harness.SettleTime, fmt.Sprint(checks, " are no longer reported"), func() bool {
-		if slices.ContainsFunc(o.findings(), func(f wire.Finding) bool { return f.Severity != wire.Info && slices.Contains(checks, f.Check) }) {
-			return false
+	harness.EventuallyObserved(o.t, harness.SettleTime, fmt.Sprint(checks, " are no longer reported"), func() (any, bool) {
+		all := o.findings()
+		if slices.ContainsFunc(all, func(f wire.Finding) bool { return f.Severity != wire.Info && slices.Contains(checks, f.Check) }) {
+			return all, false
 		}
 		status, out := o.run("holt doctor")
-		return (status == 0 || status == findingsStatus) && !slices.ContainsFunc(checks, func(c string) bool { return strings.Contains(out, " "+c+", since ") })
+		return describeExit(status, out), (status == 0 || status == findingsStatus) &&
+			!slices.ContainsFunc(checks, func(c string) bool { return strings.Contains(out, " "+c+", since ") })
 	})
 }
 
@@ -95,10 +102,10 @@ func (o *onCall) advised(f wire.Finding, prefix string) string {
 // awaitSuccess repeats a command until it succeeds, and returns its output.
 func (o *onCall) awaitSuccess(command string) (out string) {
 	o.t.Helper()
-	harness.Eventually(o.t, harness.SettleTime, command+" succeeds", func() bool {
+	harness.EventuallyObserved(o.t, harness.SettleTime, command+" succeeds", func() (any, bool) {
 		var status int
 		status, out = o.run(command)
-		return status == 0
+		return describeExit(status, out), status == 0
 	})
 	return out
 }
@@ -293,10 +300,11 @@ func TestDoctorComparesTheEndpoints(t *testing.T) {
 	o := newOnCall(t, odd)
 	await := func(urls []string, texts ...string) (out string) {
 		t.Helper()
-		harness.Eventually(t, harness.SettleTime, fmt.Sprintf("holt doctor prints %q", texts), func() bool {
+		harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("holt doctor warns and prints %q", texts), func() (any, bool) {
 			var status int
 			status, out = o.run("holt doctor --endpoints " + strings.Join(urls, ","))
-			return status == findingsStatus && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+			return describeExit(status, out), status == findingsStatus &&
+				!slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
 		})
 		t.Log(out)
 		if strings.Contains(out, "holt recover") {

@@ -47,9 +47,9 @@ func sendInSession(t *testing.T, m *harness.Member, session, method, target stri
 func openFirstSession(t *testing.T, m *harness.Member) string {
 	t.Helper()
 	var session struct{ ID string }
-	harness.Eventually(t, harness.SettleTime, "member "+m.Name+" opens a session", func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, "member "+m.Name+" opens a session", func() (any, bool) {
 		status, body := sendInSession(t, m, "", "POST", "/v1/sessions?timeout=5m")
-		return status == http.StatusCreated && json.Unmarshal([]byte(body), &session) == nil
+		return fmt.Sprintf("status %d: %s", status, body), status == http.StatusCreated && json.Unmarshal([]byte(body), &session) == nil
 	})
 	return session.ID
 }
@@ -159,8 +159,9 @@ func startMixedClusters(t *testing.T, build func() (*harness.Binary, error), ver
 		}
 		for _, m := range c.Members {
 			m.Ready()
-			harness.Eventually(t, harness.SettleTime, fmt.Sprintf("member %s is at version %d", m.Name, version), func() bool {
-				return clusterOf(t, m).ClusterVersion == version
+			harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("member %s is at version %d", m.Name, version), func() (any, bool) {
+				got := clusterOf(t, m).ClusterVersion
+				return got, got == version
 			})
 		}
 		if _, err := c.Client(0).Put(t.Context(), "/written", nil, client.Any()); err != nil {

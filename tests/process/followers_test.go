@@ -126,7 +126,10 @@ func (f *pollerFleet) change(parent string) {
 	_, err := f.root.Put(f.t.Context(), parent+"/instance-0000000000", fmt.Append(nil, "value-", value), client.Any())
 	f.require(err)
 	for i := range f.values {
-		harness.Eventually(f.t, time.Minute, "every poller has the change", func() bool { return f.values[i].Load() == value })
+		harness.EventuallyObserved(f.t, time.Minute, fmt.Sprintf("poller %d has the value %d", i, value), func() (any, bool) {
+			got := f.values[i].Load()
+			return got, got == value
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"sync"
 	"testing"
@@ -56,10 +57,10 @@ func (w *goWatch) stop() {
 func (w *goWatch) verify(truth *properties.Truth) {
 	w.t.Helper()
 	last := lastFor(truth, w.filter)
-	harness.Eventually(w.t, harness.SettleTime, "the Go client has received the last transaction", func() bool {
+	harness.EventuallyObserved(w.t, harness.SettleTime, fmt.Sprintf("the Go client has received the last zxid, %d", last), func() (any, bool) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		return w.recording.Position() >= last
+		return w.recording.Position(), w.recording.Position() >= last
 	})
 	w.stop()
 	if err := properties.All(truth, w.recording); err != nil {

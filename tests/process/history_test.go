@@ -68,7 +68,10 @@ func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 func awaitHistory(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for _, m := range c.Members {
-		harness.Eventually(t, harness.SettleTime, "member "+m.Name+" keeps a history", func() bool { return m.Status("/v1/history") == 200 })
+		harness.EventuallyObserved(t, harness.SettleTime, "/v1/history on member "+m.Name+" returns 200", func() (any, bool) {
+			status := m.Status("/v1/history")
+			return status, status == 200
+		})
 	}
 }
 

@@ -49,8 +49,9 @@ func TestTheBrowserHowTo(t *testing.T) {
 	p := openPage(t, allowed.URL)
 	shows := func(want string) {
 		t.Helper()
-		harness.Eventually(t, harness.SettleTime, "the page shows "+want, func() bool {
-			return run[string](p, `document.getElementById("config")?.textContent ?? ""`) == want
+		harness.EventuallyObserved(t, harness.SettleTime, "the page shows "+want, func() (any, bool) {
+			got := run[string](p, `document.getElementById("config")?.textContent ?? ""`)
+			return got, got == want
 		})
 	}
 	// write sends a request that needs a preflight, and shows a response header that must be exposed.

@@ -78,12 +78,14 @@ func newRetryingWriter(t *testing.T, c *harness.Cluster) *retryingWriter {
 // do retries w until it gets a definite response. After harness.SettleTime, it fails the test and returns false.
 func (rw *retryingWriter) do(w keyedWrite) (outcome, bool) {
 	deadline := time.Now().Add(harness.SettleTime)
+	var o outcome
+	var err error
 	for time.Now().Before(deadline) {
 		timeout := attemptTime
 		if rand.IntN(hangUpOneIn) == 0 {
 			timeout = rand.N(hangUpTime)
 		}
-		o, err := rw.attempt(rw.c.Members[rand.IntN(len(rw.c.Members))], w, timeout)
+		o, err = rw.attempt(rw.c.Members[rand.IntN(len(rw.c.Members))], w, timeout)
 		responded := err == nil && definite(o.status)
 		if responded && rand.IntN(loseOneIn) > 0 {
 			return o, true
@@ -93,7 +95,7 @@ func (rw *retryingWriter) do(w keyedWrite) (outcome, bool) {
 			<-time.After(rand.N(2 * keyedPause))
 		}
 	}
-	rw.t.Errorf("%v: no definite response within %v", w, harness.SettleTime)
+	rw.t.Errorf("%v: no definite response within %v; the last attempt returned %+v, %v", w, harness.SettleTime, o, err)
 	return outcome{}, false
 }
 
@@ -176,7 +178,10 @@ func runWorkersUnderFaults(t *testing.T, c *harness.Cluster, rounds int, done *a
 	awaitWrites := func(n int64) {
 		t.Helper()
 		from := done.Load()
-		harness.Eventually(t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return done.Load() >= from+n || t.Failed() })
+		harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("%d more writes are completed", n), func() (any, bool) {
+			added := done.Load() - from
+			return added, added >= n || t.Failed()
+		})
 	}
 	pace := time.NewTicker(killPace)
 	defer pace.Stop()
