@@ -241,9 +241,12 @@ func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 	if v := m.progress.latest.Load(); v.index != 7 || v.term != 3 || v.state.Zxid != 1 || stages(proposals) != "ew" {
 		t.Errorf("after Restore(), the view is %+v at zxid %d and the stages are %s, want index 7, term 3, zxid 1 and ew (ended, waiting)", v, v.state.Zxid, stages(proposals))
 	}
-	// The cluster's time continues from that of the snapshot.
-	g.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
-	f.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
+	// The cluster's time continues from that of the snapshot, so a write whose entry has an earlier time is dated 42.
+	g.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41, putBody("y"))})
+	f.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41, putBody("y"))})
+	if s := m.progress.latest.Load().state; s.Zxid != 2 || s.Time != 42 {
+		t.Errorf("after a write in an entry of time 41, the restored state has zxid %d and time %d, want 2 and the snapshot's time, 42", s.Zxid, s.Time)
+	}
 	if !bytes.Equal(encoded(t, n.progress.latest.Load().state), encoded(t, m.progress.latest.Load().state)) {
 		t.Error("after the next entry, the restored state differs from the original, want identical states")
 	}

@@ -115,11 +115,13 @@ func TestAKeyedWriteOnAPartitionedLeaderIsAppliedOnce(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.WaitLeader()
 		c.Isolate(old)
+		var original *znode.Result // set before first receives the error
 		first := make(chan error, 1)
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			_, err := c.Node(old).Propose(ctx, keyedCreate("/job", "job-7"))
+			var err error
+			original, err = c.Node(old).Propose(ctx, keyedCreate("/job", "job-7"))
 			first <- err
 		}()
 		next := c.WaitLeader(old)
@@ -131,8 +133,8 @@ func TestAKeyedWriteOnAPartitionedLeaderIsAppliedOnce(t *testing.T) {
 		}
 		c.Heal()
 		// The first proposal is known not to be applied, so it is proposed again and gets the stored outcome.
-		if err := <-first; err != nil {
-			t.Errorf("the first Propose() = %v, want nil", err)
+		if err := <-first; err != nil || original.Code != znode.OK || !original.Replayed || original.Zxid != r.Zxid {
+			t.Errorf("the first Propose() = %+v, %v, want a replay of the retry's success at zxid %d", original, err, r.Zxid)
 		}
 		s := c.Converge()
 		if n := s.Tree.Get(path("/job")); n == nil || n.Czxid() != r.Zxid || s.Tree.Get(znode.Root).NumChildren() != 1 {
