@@ -75,6 +75,9 @@ func TestIdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 		if u := c.usage(limits.Connections); u.InUse != u.Limit {
 			t.Errorf("the pool of connections is at %+v, want it exactly full", u)
 		}
+		// The deadline, in virtual time, precedes IdleTimeout, which would close the connection anyway. Setting it fails
+		// if the connection is already closed.
+		_ = oldest.SetReadDeadline(time.Now().Add(time.Second))
 		oldest.isClosed()
 	})
 }

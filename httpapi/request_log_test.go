@@ -274,6 +274,8 @@ func TestAuditLogRecordsEachDenialOnce(t *testing.T) {
 	s.expect(audit.Record{User: "bob", Op: "write", Request: "DELETE /v1/sessions/{id}", Result: "no_auth"})
 	s.do("GET /v1/snapshot" + basic("bob")).is(403)
 	s.expect(audit.Record{User: "bob", Op: "save_snapshot", Result: "no_auth"})
+	s.do("PUT /v1/znodes/end").is(201) // A duplicate of the last denial would precede this record.
+	s.expect(audit.Record{Op: "put", Paths: []string{"/end"}, Result: "ok"})
 }
 
 // Each failed login gets an audit record, including one that is rate-limited. The record has the user name only if that

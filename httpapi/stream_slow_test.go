@@ -111,7 +111,13 @@ func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 	for name, data := range map[string]string{"small": "", "large": strings.Repeat("x", 20_000)} {
 		for _, stops := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamLife = 2 * time.Minute })
+				// The client needs five minutes for the whole state. Only the cause under test may end the stream sooner.
+				w := newStreamServer(t, newPipes(), func(c *apitest.Config) {
+					c.StreamLife, c.StreamWriteTimeout = 2*time.Minute, time.Hour
+					if stops {
+						c.StreamLife = time.Hour
+					}
+				})
 				w.do("create /a")
 				const znodes = 300
 				for i := range znodes {

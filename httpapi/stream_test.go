@@ -58,7 +58,7 @@ func TestWatchParameters(t *testing.T) {
 			w := newStreamServer(t, nil)
 			live := w.watch(tt.target)
 			live.wantEvents(mark("open", 0))
-			w.do(changes...)
+			last := w.do(changes...)
 			live.wantEvents(tt.want...)
 			// A later stream with since=0 gets the same events.
 			after := w.watch(tt.target + querySign(tt.target) + "since=0")
@@ -67,6 +67,14 @@ func TestWatchParameters(t *testing.T) {
 			if strings.Contains(tt.target, "once") {
 				live.wantStreamEnd()
 				after.wantStreamEnd()
+				return
+			}
+			// Every watch selects one of these two changes, which must be its next event.
+			w.do("create /a", "create /a/b")
+			for name, c := range map[string]*watcher{"live": live, "replayed": after} {
+				if e := c.next(); parseID(t, e.id) <= last {
+					t.Errorf("the %s stream sent the extra event %s, want no further event up to zxid %d", name, e, last)
+				}
 			}
 		})
 	}
