@@ -123,6 +123,24 @@ func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
 	})
 }
 
+// At 300 writes a second, a new member with a round trip of 150 ms becomes a voter within ten seconds.
+func TestAMemberOnAnotherContinentIsPromotedUnderWrites(t *testing.T) {
+	tier.Slow(t)
+	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, distant := c.Leader(), c.AddHost()
+		c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Distant: distant, DistantRoundTrip: distantRoundTrip})
+		defer writeAtRate(t, c, leader, 300, 100)()
+		c.Start(distant)
+		if err := c.Node(leader).AddMember(t.Context(), c.Spec(distant, true)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if m, _ := listedMember(c, distant); !m.Voter {
+			t.Errorf("%s has no vote ten seconds after it was added, want it to be promoted\n%s", c.Name(distant), c.Describe())
+		}
+	})
+}
+
 // At 400 writes a second, a new member with a round trip of 80 ms becomes a voter within seven seconds. A transfer of
 // leadership to that member then succeeds, and no write fails.
 func TestADistantMemberIsPromotedAndAcceptsANamedTransferUnderWrites(t *testing.T) {

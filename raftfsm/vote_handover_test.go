@@ -8,6 +8,7 @@ import (
 
 	"holt/raftfsm"
 	"holt/raftfsm/raftfsmtest"
+	"holt/tests/tier"
 )
 
 // makeLeader asks member i to become the leader.
@@ -238,12 +239,45 @@ func TestNamedTransfersToAndFromADistantVoterSucceed(t *testing.T) {
 	})
 }
 
-// The two remaining voters are 150 ms apart, so their first elections often split the vote.
+// After the leader crashes, the two remaining voters are 150 ms apart, so their first elections often split the vote.
+// Writes still resume within 20 seconds. The scenario repeats until the distant voter wins, which it must be able to do.
 func TestWritesResumeWithADistantVoterAfterTheLeaderCrashes(t *testing.T) {
-	distantVoterScenario(t, distantRoundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
-		c.Crash(1)
-		start := time.Now()
-		mustPropose(t, c, 2, largeWrite(1))
-		t.Logf("writes resumed after %v", time.Since(start))
-	})
+	const attempts = 50 // The distant voter wins about half of the elections.
+	for range attempts {
+		var winner int
+		distantVoterScenario(t, distantRoundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
+			c.Crash(1)
+			start := time.Now()
+			if _, err := propose(t, c, 2, 20*time.Second, largeWrite(1)); err != nil {
+				t.Fatalf("a write within 20 seconds of the leader's crash failed: %v\n%s", err, c.Describe())
+			}
+			t.Logf("writes resumed after %v", time.Since(start))
+			winner = c.Leader()
+		})
+		if winner == 0 {
+			return
+		}
+	}
+	t.Errorf("the near voter won all %d elections, want the distant voter to win one", attempts)
+}
+
+// A leader that is far from both other voters keeps the leadership under writes while its commits take less than 200 ms.
+// If they take longer, it hands over to a near voter within 15 seconds.
+func TestADistantLeaderResignsOnlyIfItsCommitsAreLate(t *testing.T) {
+	tier.Slow(t)
+	for roundTrip, wantResigned := range map[time.Duration]bool{distantRoundTrip: false, 210 * time.Millisecond: true} {
+		withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			if err := makeLeader(c, 0); err != nil {
+				t.Fatal(err)
+			}
+			c.Converge()
+			time.Sleep(2 * time.Second) // The leader opens its connections before the network becomes slow.
+			c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, DistantRoundTrip: roundTrip})
+			defer startWritersEvery(c, 50*time.Millisecond, []int{1, 2}, 2, time.Minute).halt()
+			time.Sleep(15 * time.Second)
+			if resigned := c.Leader() != 0; resigned != wantResigned {
+				t.Errorf("at a round trip of %v, the leader has resigned = %t, want %t\n%s", roundTrip, resigned, wantResigned, c.Describe())
+			}
+		})
+	}
 }
