@@ -45,6 +45,7 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "cmd/holt/delegate.go"), fmt.Appendf(nil, delegateServe, bin.Path), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// These are the names that the tests have in the previous release, which can differ from today's.
 	for suite, tests := range map[string][]string{
 		"./tests/process": {"TestTheExamplesOfTheManual", "TestShellRecipesFailSafely"},
 		"./tests/clients": {"TestPythonPackage", "TestTypeScriptPackage", "TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts"},
