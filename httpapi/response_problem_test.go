@@ -275,7 +275,7 @@ func TestAnInternalErrorLeavesTheOutcomeUnknown(t *testing.T) {
 
 // If a client closes its sending side while a request waits for the cluster, the 5xx response names that as the cause
 // and does not claim that there is no leader.
-func TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader(t *testing.T) {
+func TestAHalfClosedConnectionGetsNoFalseNoLeaderError(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Hold: true})
 	for _, request := range []string{"GET /v1/znodes?consistency=linearizable", "PUT /v1/znodes/a", "POST /v1/sessions", "POST /v1/sync"} {

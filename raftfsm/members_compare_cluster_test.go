@@ -183,7 +183,7 @@ func TestAnIdleClusterComparesOnce(t *testing.T) {
 			t.Errorf("the idle member's stats changed from %+v to %+v, want no new entry or comparison", before, s)
 		}
 		z = mustPropose(t, c, 0, znode.PutOp(path("/a"), "y")).Zxid
-		c.Eventually("they compare again", func() bool { return c.Node(1).Stats().DigestZxid == z })
+		c.Eventually("the members have compared their states again", func() bool { return c.Node(1).Stats().DigestZxid == z })
 	})
 }
 

@@ -165,35 +165,35 @@ func TestAJoiningMemberThatFailsIsPromotedWhenItReturns(t *testing.T) {
 		fail   func(t *testing.T, c *raftfsmtest.Cluster, i int) // adds the member and injects the fault
 		repair func(c *raftfsmtest.Cluster, i int)
 	}{
-		{"it is down when it is added",
+		{"the new member is down when it is added",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				c.Crash(i)
 				addMember(t, c, 1, c.Spec(i, true))
 			},
 			func(c *raftfsmtest.Cluster, i int) { c.Start(i) }},
-		{"it is cut off before any member contacts it",
+		{"the new member is cut off before any member contacts it",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				c.Isolate(i)
 				addMember(t, c, 1, c.Spec(i, true))
 			},
 			func(c *raftfsmtest.Cluster, i int) { c.Heal() }},
-		{"it crashes as it is added",
+		{"the new member crashes as it is added",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				addMember(t, c, 1, c.Spec(i, true))
 				c.Crash(i)
 			},
 			func(c *raftfsmtest.Cluster, i int) { c.Start(i) }},
-		{"it crashes once it has caught up",
+		{"the new member crashes once it has caught up",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				addMember(t, c, 1, c.Spec(i, true))
-				c.Eventually("it is ready", c.Node(i).Ready)
+				c.Eventually("the new member is ready", c.Node(i).Ready)
 				c.Crash(i)
 			},
 			func(c *raftfsmtest.Cluster, i int) { c.Start(i) }},
-		{"it is cut off once it has caught up",
+		{"the new member is cut off once it has caught up",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				addMember(t, c, 1, c.Spec(i, true))
-				c.Eventually("it is ready", c.Node(i).Ready)
+				c.Eventually("the new member is ready", c.Node(i).Ready)
 				c.Isolate(i)
 			},
 			func(c *raftfsmtest.Cluster, i int) { c.Heal() }},

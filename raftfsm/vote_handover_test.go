@@ -180,13 +180,13 @@ func TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter(t *testing.T) {
 func TestADistantVoterTakesOverIfTheNearOneCannot(t *testing.T) {
 	const distant, leader, near = 0, 1, 2
 	for name, fault := range map[string]func(*testing.T, *raftfsmtest.Cluster){
-		"it is down":   func(_ *testing.T, c *raftfsmtest.Cluster) { c.Crash(near) },
-		"it is frozen": func(_ *testing.T, c *raftfsmtest.Cluster) { c.Freeze(near) },
-		"its disk is full": func(_ *testing.T, c *raftfsmtest.Cluster) {
+		"the near voter is down":   func(_ *testing.T, c *raftfsmtest.Cluster) { c.Crash(near) },
+		"the near voter is frozen": func(_ *testing.T, c *raftfsmtest.Cluster) { c.Freeze(near) },
+		"the near voter has a full disk": func(_ *testing.T, c *raftfsmtest.Cluster) {
 			c.Disk(near).SetFree(0)
 			time.Sleep(5 * time.Second)
 		},
-		"it lacks many entries": func(t *testing.T, c *raftfsmtest.Cluster) {
+		"the near voter lacks many entries": func(t *testing.T, c *raftfsmtest.Cluster) {
 			c.LoseLargePackets(leader, near, 1500)
 			for range 70 {
 				mustPropose(t, c, leader, largeWrite(2000))

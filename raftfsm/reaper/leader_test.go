@@ -84,7 +84,7 @@ func TestFailedDeletionIsRetriedUnlessItWasApplied(t *testing.T) {
 			}
 		})
 	})
-	t.Run("no answer", func(t *testing.T) {
+	t.Run("no response", func(t *testing.T) {
 		runReaperTest(t, func(f *fake) {
 			f.do(withTTL("/t", ttl))
 			f.set(func() { f.latency = time.Hour })

@@ -2282,7 +2282,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi",
 		old:  "\treq.explainClosedConnection(p)\n",
 		new:  "",
-		test: "TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader",
+		test: "TestAHalfClosedConnectionGetsNoFalseNoLeaderError",
 	}, {
 		name:    "an export that breaks off can be imported",
 		pkg:     "cmd/holt/internal/treecmd",

@@ -26,7 +26,7 @@ func Hex(t testing.TB, file, name string) []byte {
 	}
 	b, err := hex.DecodeString(digits.String())
 	if err != nil {
-		t.Fatalf("%s, %s: %v", file, name, err)
+		t.Fatalf("decoding the hexadecimal listing %s in %s: %v", name, file, err)
 	}
 	return b
 }

@@ -152,7 +152,7 @@ func (p *Page) Reload() {
 	p.t.Helper()
 	left := p.document()
 	do(p, page.Reload, page.ReloadParams{})
-	p.loaded("it is loaded again", left)
+	p.loaded("the page is loaded again", left)
 }
 
 // document identifies the current document of the tab by the time at which it was created.

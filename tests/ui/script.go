@@ -15,7 +15,7 @@ func Eval[T any](p *Page, script string) T {
 	p.t.Helper()
 	v, err := evaluate[T](p, script)
 	if err != nil {
-		p.t.Fatalf("%s: %v", script, err)
+		p.t.Fatalf("evaluating %s: %v", script, err)
 	}
 	return v
 }
@@ -68,7 +68,7 @@ func do[P, R any](p *Page, command cdp.Command[P, R], params P) R {
 	p.t.Helper()
 	r, err := try(p, command, params)
 	if err != nil {
-		p.t.Fatalf("%s: %v", command.Method, err)
+		p.t.Fatalf("the browser command %s failed: %v", command.Method, err)
 	}
 	return r
 }

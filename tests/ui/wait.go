@@ -104,12 +104,12 @@ func (p *Page) Focused(role, name string) {
 		if err != nil {
 			return false, err.Error()
 		}
-		there, err := call[bool](p, e, `function() {
+		focused, err := call[bool](p, e, `function() {
 			let at = document.activeElement;
 			return at === this || this.id != "" && at && at.getAttribute("aria-activedescendant") == this.id;
 		}`)
 		at, _ := evaluate[string](p, `(e => e ? e.tagName + " " + e.className + " " + (e.getAttribute("aria-label") || e.textContent).slice(0, 80) : "nothing")(document.activeElement)`)
-		return err == nil && there, "the focus is on " + at + text(err)
+		return err == nil && focused, "the focus is on " + at + text(err)
 	})
 }
 
