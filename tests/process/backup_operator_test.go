@@ -104,8 +104,8 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 	return found
 }
 
-// The steps in docs/backups.md leave a new cluster awaiting data if the backup or the access file is missing. With both
-// files, they restore the data and its policy.
+// The steps in docs/backups.md leave a new cluster awaiting data if the backup is missing, or if the access file is
+// missing or empty. With both files, they restore the data and its policy.
 func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
@@ -136,6 +136,10 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	o.wantFailure("mv backup FILE && mv access.yaml rules && "+steps, "access.yaml")
 	if !awaitsData() {
 		t.Fatal("the cluster serves the tree without its rules, want it to await data")
+	}
+
+	if status, out := o.run("touch access.yaml && " + steps); status == 0 || !awaitsData() {
+		t.Fatalf("with an empty access file, the steps exited with status %d and awaiting data = %t, want a failure and true\n%s", status, awaitsData(), out)
 	}
 
 	o.must("mv rules access.yaml && " + steps)
