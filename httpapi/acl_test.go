@@ -31,7 +31,7 @@ func TestACLsOverHTTP(t *testing.T) {
 	held := s.poll("GET /v1/acl/a?wait=1m\nIf-None-Match: \"a0.1\"")
 	s.do("PUT /v1/acl/a"+body(`{"scheme":"world","id":"anyone","perms":"cdrwa"}`)).fails(403, wire.NoAuth)
 	if p := s.do("PUT /v1/acl/a"+basic("ann")+"\nIf-Match: \"a7.1\""+body(`{"scheme":"auth","id":"","perms":"a"}`)).fails(412, wire.BadVersion); *p.CurrentVersion != 0 {
-		t.Errorf("a PUT with the wrong version returned %+v, want current_version 0", p)
+		t.Errorf("a PUT with the wrong version returned current_version %d, want 0", *p.CurrentVersion)
 	}
 	s.do("PUT /v1/acl/a"+basic("ann")+"\nIf-Match: \"0.1\""+body(`{"scheme":"auth","id":"","perms":"a"}`)).fails(412, wire.BadVersion) // the ETag of the data
 	s.do("PUT /v1/acl/a"+basic("ann")+"\nIf-Match: \"a0.1\""+body(`{"scheme":"auth","id":"","perms":"a"}`)).is(200).has("ETag", `"a1.1"`)
@@ -52,7 +52,7 @@ func TestInvalidACLsAndCredentialsAreRejected(t *testing.T) {
 	s.do("PUT /v1/acl/a\n\n"+`{"acl":[]}`).fails(400, wire.InvalidACL)
 	for _, header := range []string{"Bearer abc", "Basic ???", "Basic OnNlY3JldA==", "Basic Ym9i"} {
 		if a := s.do("GET /v1/znodes/a\nAuthorization: " + header); a.fails(401, wire.AuthFailed).Detail == "" || !strings.HasPrefix(a.header.Get("WWW-Authenticate"), "Basic ") {
-			t.Errorf("Authorization %q returned the headers %v, want a Basic challenge and a problem with a detail", header, a.header)
+			t.Errorf("Authorization %q returned the headers %v and %s, want a Basic challenge and a problem with a detail", header, a.header, a.body)
 		}
 	}
 	old := *s.state()

@@ -222,7 +222,7 @@ func (s *server) follow(target, login string, opened func(), word string) string
 	}
 	res, err := http.DefaultClient.Do(r)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("opening the stream %s: %v", target, err)
 	}
 	defer res.Body.Close()
 	defer http.DefaultClient.CloseIdleConnections()
@@ -236,7 +236,7 @@ func (s *server) follow(target, login string, opened func(), word string) string
 			return all.String()
 		}
 	}
-	s.t.Fatalf("%s ended before %s: %s", target, word, all.String())
+	s.t.Fatalf("the stream %s (login %q) returned %s and ended, want a line with %q:\n%s", target, login, res.Status, word, all.String())
 	return ""
 }
 
@@ -319,7 +319,7 @@ func TestPathEncodingsAndProxyHeadersDoNotBypassACLs(t *testing.T) {
 			}
 			res, err := client.Do(r)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("GET %s with %q failed: %v, want a response that rejects it", target, header, err)
 			}
 			body, err := io.ReadAll(res.Body)
 			if res.Body.Close(); err != nil || res.StatusCode < 300 || strings.Contains(strings.ReplaceAll(string(body), "vault/"+secretMarker, ""), secretMarker) {

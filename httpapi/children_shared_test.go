@@ -131,7 +131,7 @@ func (r *registry) list(user, query, tag string) *listingCall {
 // startSharing starts a poll that no change of the page ends, so that later polls of that page are never alone.
 func (r *registry) startSharing(query string) {
 	if r.list("ann", "&wait=5m"+query, "*").isDone() {
-		r.t.Fatalf("the poll of %q does not wait", query)
+		r.t.Fatalf("the poll of %q with If-None-Match: * returned, want it to wait", query)
 	}
 }
 
@@ -204,7 +204,7 @@ func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
 						require("a waiting poll", f.poll)
 						f.poll = nil
 					case f.tag != want.tag() && !f.mayBeBehind:
-						t.Fatalf("seed %d, step %d: the poll of %q by %q missed a change", seed, step, f.query, f.user)
+						t.Fatalf("seed %d, step %d: the poll of %q by %q still waits with the ETag %s, want it to return\n%v", seed, step, f.query, f.user, f.tag, want)
 					}
 					if f.poll == nil && want.Code == http.StatusOK {
 						f.tag = want.tag()
@@ -278,7 +278,7 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 					t.Errorf("beside a slow reader, a %s poll has %v, want the new instance", consistency, poll)
 				}
 				if poll.buffer != slow.buffer {
-					t.Errorf("a %s poll has encoded the page again", consistency)
+					t.Errorf("a %s poll has encoded the page again, want it to share the first poll's buffer", consistency)
 				}
 				// A local poll needs the state that has confirmed its change.
 				if consistency == "linearizable" && poll.Header().Get("Holt-Zxid") != slow.Header().Get("Holt-Zxid") {
@@ -360,7 +360,7 @@ func TestARestoreWakesThePollsOfASharedPage(t *testing.T) {
 		r.startSharing("")
 		r.list("", "&wait=1m", "") // The page now has a body.
 		if _, err := r.Restore(t.Context(), backup, true); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Restore() with waiting polls = %v, want success", err)
 		}
 		want := r.list("", "", "")
 		for _, poll := range polls {
@@ -391,7 +391,7 @@ func TestAChildrenPollNoticesAChangeWhileItStarts(t *testing.T) {
 			synctest.Wait()
 			r.afterRead = nil
 			if reads = int(count.Load()); reads >= changeAfter && !poll.isDone() {
-				t.Errorf("the poll missed a change after read %d of the state", changeAfter)
+				t.Errorf("the poll still waits although a child was created after its read %d of the state, want it to return", changeAfter)
 			}
 		})
 	}

@@ -64,13 +64,13 @@ func TestPollOfChildrenWithDataEndsOnlyWhenItsPageChanges(t *testing.T) {
 			held := s.poll(list + "&wait=1m" + condition)
 			for _, write := range append(c.ignored, unrelated...) {
 				if a := s.do(write); a.status >= 300 {
-					t.Fatalf("%s failed: %s", write, a.body)
+					t.Fatalf("the unrelated write %q returned %d %s, want success", write, a.status, a.body)
 				}
 				s.do(list + condition).is(304)
 			}
 			select {
 			case a := <-held:
-				t.Fatalf("the poll ended early with %d %s", a.status, a.body)
+				t.Fatalf("after only unrelated writes, the poll returned %d %s, want it to wait", a.status, a.body)
 			case <-time.After(10 * time.Millisecond):
 			}
 			zxid := s.do(c.change).header.Get("Holt-Zxid")

@@ -158,7 +158,7 @@ func TestInvalidMembershipRequestsAreRejected(t *testing.T) {
 		s.do(request).is(status)
 	}
 	if members := read[wire.Cluster](s.do("GET /v1/cluster").is(200)).Members; len(members) != 2 || members[1].RaftAddr != "n2:7071" || members[1].URL != "http://n2" {
-		t.Errorf("a rejected request changed the members to %+v", members)
+		t.Errorf("after the rejected requests, the members are %+v, want n1, and n2 at n2:7071 and http://n2", members)
 	}
 }
 

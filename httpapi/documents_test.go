@@ -198,7 +198,7 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 		s.do(request).is(200).has("Idempotent-Replayed", "true").wantBody(`{"zxid":` + zxid + "}\n")
 		s.do(request+"\nmore: 1").fails(422, wire.IdempotencyMismatch)
 		if s.bytes() != before {
-			t.Errorf("repeating %q has changed the state", request)
+			t.Errorf("repeating %q changed the state, want no change", request)
 		}
 	}
 	swap := putApp + "\nIdempotency-Key: lost\nIf-Match: " + s.documentTag() + "\n\na: 2"
@@ -260,7 +260,7 @@ func TestDocumentUnderAPolicy(t *testing.T) {
 	policy, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.Read}})
 	txn := &znode.Txn{Who: root, Ops: []znode.Op{znode.SetPolicyOp(znode.MustPath("/app/secret"), policy)}}
 	if res, err := s.Propose(t.Context(), txn); err != nil || res.Code != znode.OK {
-		t.Fatalf("setting the policy: %+v, %v", res, err)
+		t.Fatalf("setting the policy returned %+v, %v, want success", res, err)
 	}
 	for _, request := range []string{
 		getApp, getApp + "/secret/missing", getApp + "\nIf-None-Match: " + tag, checkApp(tag),

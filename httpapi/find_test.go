@@ -76,7 +76,7 @@ func TestFindPagesAddUpToTheFullResult(t *testing.T) {
 		paged, next = append(paged, page...), end.Next
 	}
 	if !slices.Equal(all, paged) {
-		t.Errorf("the %d matches from the pages differ from the %d of a single request", len(paged), len(all))
+		t.Errorf("the pages list %d matches, want the same %d in the same order as from a single request", len(paged), len(all))
 	}
 }
 
@@ -130,7 +130,7 @@ func TestFindEndsOnDisconnectOrShutdown(t *testing.T) {
 	for range limits.MaxSearches {
 		c := s.raw("GET " + query)
 		if _, err := c.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading from search %d: %v, want its response to begin", len(open)+1, err)
 		}
 		open = append(open, c)
 	}
@@ -142,7 +142,7 @@ func TestFindEndsOnDisconnectOrShutdown(t *testing.T) {
 
 	c := s.raw("GET " + query)
 	if _, err := c.Read(make([]byte, 1)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading from the search before the shutdown: %v, want its response to begin", err)
 	}
 	s.api.EndStreams()
 	if b, _ := io.ReadAll(c); strings.Contains(string(b), `"looked"`) {

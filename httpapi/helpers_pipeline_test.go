@@ -55,7 +55,7 @@ func (s *server) pipeline(protocol string, headers ...string) *pipe {
 	client := &http.Client{Transport: transport(s.t, protocol), Timeout: hangTimeout}
 	res, err := client.Do(r)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("opening a pipeline over %s with the headers %q: %v", protocol, headers, err)
 	}
 	p := &pipe{t: s.t, in: in, res: res, out: bufio.NewReader(res.Body)}
 	s.t.Cleanup(p.drop)

@@ -117,7 +117,7 @@ func (s *server) do(request string) testResponse {
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("reading the response to %s: %v", lines[0], err)
 	}
 	return testResponse{s.t, lines[0], res.StatusCode, res.Header, string(b)}
 }

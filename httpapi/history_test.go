@@ -92,7 +92,7 @@ func TestHistoryListsChangesWithTheirAuthors(t *testing.T) {
 	s.setACL("/app/db", everyone, "")
 	s.do("DELETE /v1/znodes/app/db").is(204)
 	if err := s.Restart(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("restarting with a history: %v", err)
 	}
 	s.wantChanges("/app/db?include=data,acl", "4 delete /app/db, 3 set_acl /app/db=two, 2 set /app/db=two, 1 create /app/db=one")
 	s.wantChanges("/app?recursive=true&before=3", "2 set /app/db, 1 create /app, 1 create /app/db")
@@ -131,7 +131,7 @@ func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
 		}
 	}
 	if len(all) != 3001 || fmt.Sprint(paged) != fmt.Sprint(all) {
-		t.Errorf("one page has %d changes and the small pages have %d, want the same 3001 changes", len(all), len(paged))
+		t.Errorf("one page has %d changes and the small pages have %d (equal: %t), want the same 3001 changes", len(all), len(paged), fmt.Sprint(paged) == fmt.Sprint(all))
 	}
 }
 
@@ -214,7 +214,7 @@ func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
 		}
 	}
 	if got := s.follow("/v1/watch?recursive=true&since=0&include=data", bob, func() {}, `"/end"`); strings.Contains(got, `"data":"`+secretMarker) {
-		t.Errorf("the stream reveals an old value:\n%s", got)
+		t.Errorf("bob's stream is\n%s\nwant no old value that he may not read", got)
 	}
 }
 
@@ -229,7 +229,7 @@ func TestErasingOldValues(t *testing.T) {
 	s.do("DELETE /v1/history/typo").fails(404, wire.NoNode)
 	for range 2 {
 		if got := read[wire.Erased](s.do("DELETE /v1/history/app?recursive=true\nIdempotency-Key: k" + basic("ann")).is(200)); got.Erased != 1 {
-			t.Errorf("%d values were erased, want 1", got.Erased)
+			t.Errorf("the erasure or its replay reports %d erased values, want 1", got.Erased)
 		}
 	}
 	s.wantChanges("/app/key?include=data", "4 erase /app/key=rotated, 3 set_acl /app/key=rotated, 2 set /app/key=rotated, 1 create /app/key erased")
@@ -384,7 +384,7 @@ func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 			return nil
 		}
 		if p := s.do("POST /v1/revert?to=3&recursive=true").fails(second.status, second.code); p.Applied == nil || *p.Applied != znode.LegacyTxnOps {
-			t.Errorf("the problem is %+v, want %d applied ops", p, znode.LegacyTxnOps)
+			t.Errorf("the revert that failed with %s reports %d applied ops (-1 if absent), want %d", second.code, or(p.Applied, -1), znode.LegacyTxnOps)
 		}
 		if second.code == wire.BadVersion {
 			s.do("GET /v1/znodes/2000").wantBody("concurrent")
@@ -509,7 +509,7 @@ func TestUndoNeedsPermissionsOnlyWhereTheTransactionWrote(t *testing.T) {
 	s.setACL("/closed", onlyCaller, ann) // zxid 5
 	s.wantRevert("?transaction=2&recursive=true", "[{set /open}] []")
 	if p := s.do("POST /v1/revert?transaction=3&recursive=true").fails(403, wire.NoAuth); p.Path != "/closed" {
-		t.Errorf("the problem names %s, want /closed", p.Path)
+		t.Errorf("the denial of the undo names %s, want /closed", p.Path)
 	}
 	s.wantRevert("/closed?transaction=4&dry_run=true"+ann, "[{set /closed}] []")
 	s.wantRevert("/closed?transaction=5"+ann, "[{set_acl /closed}] []") // zxid 7

@@ -102,7 +102,7 @@ func TestCachedLockQueueMatchesTheTree(t *testing.T) {
 		f.next = state
 		var lock wire.Lock
 		if err := json.Unmarshal(f.request("GET /v1/locks/a").Body.Bytes(), &lock); err != nil {
-			t.Fatal(err)
+			t.Fatalf("step %d: decoding the response to GET /v1/locks/a: %v", step, err)
 		}
 		for _, p := range append(lock.Holders, lock.Waiting...) {
 			got = append(got, p.Path)

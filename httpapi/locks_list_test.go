@@ -132,7 +132,7 @@ func TestALockListLimitsTheEntriesOfALockButCountsThemAll(t *testing.T) {
 	l := page.Locks[0]
 	got, want := fmt.Sprint(l.HolderCount, l.WaiterCount, len(l.Holders), len(l.Waiting), " ", l.Waiting[0].Holder), "120 180 7 7 h120"
 	if got != want {
-		t.Errorf("the counts, the lengths and the first waiter are %s, want %s", got, want)
+		t.Errorf("the holder count, waiter count, listed holders, listed waiters and first waiter are %s, want %s", got, want)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestAPageOfLocksEndsAtItsSizeLimit(t *testing.T) {
 		body := f.request("GET /v1/locks?all=true&limit=1000&after=" + after).Body
 		var page wire.Locks
 		if err := json.Unmarshal(body.Bytes(), &page); err != nil || body.Len() > 1<<20+8<<10 || strings.Contains(body.String(), "ddd") {
-			t.Fatalf("a page has %d bytes (%v), want about 1 MiB at most and no large data", body.Len(), err)
+			t.Fatalf("page %d has %d bytes (decoding error: %v, includes the data: %t), want about 1 MiB at most and no data", pages+1, body.Len(), err, strings.Contains(body.String(), "ddd"))
 		}
 		listed, pages, after = listed+len(page.Locks), pages+1, page.Next
 	}

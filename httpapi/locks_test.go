@@ -45,7 +45,7 @@ func TestLockAcquireAndRelease(t *testing.T) {
 		t.Errorf("acquiring a free lock returned %+v, want entry 0 held with token 3 for 9 to 10 seconds", got)
 	}
 	if again := s.lock(ann, "locks/a"); !again.Held || again.Path != got.Path || again.FencingToken != 3 {
-		t.Errorf("the repeated request returned %+v, want the same grant", again)
+		t.Errorf("the repeated request returned %+v, want the same grant as %+v", again, got)
 	}
 	if waits := s.lock(bob, "locks/a?wait=5ms"); waits.Held || waits.Path != "/locks/a/s2-lock-0000000001" || waits.Position != 1 {
 		t.Errorf("a second session got %+v, want entry 1 waiting at position 1", waits)

@@ -56,7 +56,7 @@ func TestReleaseWakesOneOfAThousandWaiters(t *testing.T) {
 			res := w.sendRequest(t.Context(), fmt.Sprintf("DELETE /v1/locks/a?holder=%d", i), "Holt-Session: "+session)
 			_ = res.Body.Close()
 			if res.StatusCode != http.StatusNoContent {
-				t.Fatalf("the release returned %s, want 204", res.Status)
+				t.Fatalf("the release by holder %d returned %s, want 204", i, res.Status)
 			}
 			synctest.Wait()
 			counts.is(t, "woken", i+1)

@@ -63,7 +63,7 @@ func TestRequireLoginExemptsOnlyHealthChecksAndTheWebUI(t *testing.T) {
 	}
 	for _, closed := range []string{"/v1/znodes", "/v1/cluster", "/metrics", "/openapi.yaml", "/v1/limits"} {
 		if a := s.do("GET " + closed); a.fails(401, wire.AuthFailed).Detail == "" || a.header.Get("WWW-Authenticate") == "" {
-			t.Errorf("an anonymous GET %s returned the headers %v, want a challenge and a problem with a detail", closed, a.header)
+			t.Errorf("an anonymous GET %s returned the headers %v and %s, want a challenge and a problem with a detail", closed, a.header, a.body)
 		}
 		if a := s.do("GET " + closed + basic("ann")); a.status == 401 {
 			t.Errorf("GET %s returned 401 for ann's correct password", closed)
@@ -87,7 +87,7 @@ func TestMembersMayJoinAProtectedCluster(t *testing.T) {
 	add(basic("ann")).fails(403, wire.NoAuth)
 	add(basicAuth(login.MemberUser, "guess")).fails(401, wire.AuthFailed)
 	if a := add(basicAuth(login.MemberUser, "secret")); a.status >= 400 {
-		t.Errorf("joining with the members' password failed: %s", a.body)
+		t.Errorf("joining with the members' password returned %d %s, want success", a.status, a.body)
 	}
 	for _, other := range []string{"DELETE /v1/cluster/members/n2", "GET /v1/snapshot", "DELETE /v1/sessions/s99"} {
 		s.do(other+basicAuth(login.MemberUser, "secret")).fails(403, wire.NoAuth)

@@ -117,7 +117,7 @@ func loadSpec(t *testing.T) *openapi3.T {
 	t.Helper()
 	doc, err := openapi3.NewLoader().LoadFromData(openAPI)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("loading openapi.yaml: %v", err)
 	}
 	return doc
 }
@@ -125,7 +125,7 @@ func loadSpec(t *testing.T) *openapi3.T {
 func TestSpecAndItsExamplesAreValid(t *testing.T) {
 	tier.Slow(t)
 	if err := loadSpec(t).Validate(t.Context()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("validating openapi.yaml and its examples: %v, want no error", err)
 	}
 }
 

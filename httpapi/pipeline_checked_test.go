@@ -94,7 +94,7 @@ func TestPipelineOfKnownLengthIsReadWhole(t *testing.T) {
 	}
 	res, err := http.Post(proxy.URL+"/v1/pipeline", "application/x-ndjson", strings.NewReader(body.String()))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("sending a pipeline through the proxy failed: %v, want a response", err)
 	}
 	defer res.Body.Close()
 	answers, err := io.ReadAll(res.Body)

@@ -272,7 +272,7 @@ func TestPipelineDoesNotApplyTheLastLineOfATruncatedRequest(t *testing.T) {
 		t.Fatalf("read %q, %v, want 100 Continue", text, err)
 	}
 	if _, err := c.in.ReadString('\n'); err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the empty line after 100 Continue: %v", err)
 	}
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 	a := c.readResponse("POST")
@@ -311,11 +311,11 @@ func TestPipelineAppliesBackpressure(t *testing.T) {
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite() // in the middle of a chunk
 	res, err := http.ReadResponse(c.in, nil)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the response after the backpressure: %v, want the results", err)
 	}
 	all, err := io.ReadAll(res.Body)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the results after the backpressure failed after %d bytes: %v, want all of them", len(all), err)
 	}
 	lines := strings.Split(strings.TrimSuffix(string(all), "\n"), "\n")
 	last := parsed(t, lines[len(lines)-1])
@@ -378,7 +378,7 @@ func TestNumberOfPipelinesIsLimited(t *testing.T) {
 		c := s.dial()
 		c.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
 		if res, err := http.ReadResponse(c.in, nil); err != nil || res.StatusCode != http.StatusOK {
-			t.Fatalf("opening a pipeline within the limit returned %v, %v, want 200", res, err)
+			t.Fatalf("opening one of the %d allowed pipelines returned %v, %v, want 200", limits.MaxPipelines, res, err)
 		}
 	}
 	s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}").fails(429, wire.Throttled)
@@ -411,7 +411,7 @@ func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 			for i := range 2 {
 				p.send(set(i))
 				if l := p.next(); l.Code != "ok" {
-					t.Errorf("the pipeline returned %s, want ok", l.raw)
+					t.Errorf("line %d returned %s, want ok", i+1, l.raw)
 				}
 				<-time.After(1500 * time.Millisecond)
 			}

@@ -38,7 +38,7 @@ func BenchmarkParseLine(b *testing.B) {
 	for b.Loop() {
 		var l inputLine
 		if req.parseLine(&l, text); l.refused != nil {
-			b.Fatal("a valid line was rejected")
+			b.Fatalf("parseLine() rejected a valid line with %+v", l.refused)
 		}
 	}
 }

@@ -203,7 +203,7 @@ func (y *modelTxn) post(s *server, sessionID string) txnOutcome {
 		Results []json.RawMessage `json:"results"`
 	}
 	if err := json.Unmarshal([]byte(a.body), &body); err != nil {
-		s.t.Fatalf("decoding the response: %v: %s", err, a.body)
+		s.t.Fatalf("%s: decoding the response: %v: %s", a.request, err, a.body)
 	}
 	p := &body.Problem
 	v := txnOutcome{Code: p.Code, Zxid: p.Zxid, Replayed: a.header.Get("Idempotent-Replayed") == "true", Path: p.Path, Failed: or(p.Failed, -1), Version: or(p.CurrentVersion, -1)}

@@ -107,7 +107,7 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 				Results []json.RawMessage
 			}
 			if err := json.Unmarshal([]byte(want.body), &done); err != nil {
-				t.Fatal(err)
+				t.Fatalf("decoding the transaction's result for %s: %v: %s", op, err, want.body)
 			}
 			if all := fmt.Sprintf(`{"line":%d,"zxid":%d,"code":"ok","result":%s}`, i+1, done.Zxid, done.Results[0]); got.raw != all {
 				t.Errorf("the pipeline's result for %s:\n got %s\nwant %s", op, got.raw, all)
@@ -116,7 +116,7 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 		}
 		var refused wire.Problem
 		if err := json.Unmarshal([]byte(want.body), &refused); err != nil {
-			t.Fatal(err)
+			t.Fatalf("decoding the transaction's error for %s: %v: %s", op, err, want.body)
 		}
 		refused.Detail = strings.TrimPrefix(refused.Detail, "op 0: ")
 		if got.Code != refused.Code || got.Status != refused.Status || got.Zxid != refused.Zxid || got.Detail != refused.Detail || got.Path != refused.Path ||
@@ -124,7 +124,7 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 			t.Errorf("the pipeline's error for %s:\n got %s\nwant %s", op, got.raw, want.body)
 		}
 		if got.Failed != nil || got.Results != nil {
-			t.Errorf("a single op returned %s, want neither failed nor results", got.raw)
+			t.Errorf("the single op %s returned %s, want neither failed nor results", op, got.raw)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestPipelineReplaysLinesWithIdempotencyKeys(t *testing.T) {
 	}
 	// Keys are shared with the other routes, and a different op with the same key is rejected.
 	if a := s.do("POST /v1/znodes/q/n-?mode=persistent_sequential\nIdempotency-Key: k-1"); a.status != http.StatusCreated || a.header.Get("Idempotent-Replayed") != "true" {
-		t.Errorf("a POST with the key of a line returned %d %s, want a replayed 201", a.status, a.body)
+		t.Errorf("a POST with the key of a line returned %d %s with Idempotent-Replayed %q, want a replayed 201", a.status, a.body, a.header.Get("Idempotent-Replayed"))
 	}
 	_, lines := s.run(`{"idempotency_key":"\"k-1\"","op":"delete","path":"/q/n-0000000000"}` + "\n" + `{"op":"exists","path":"/q/n-0000000000"}`)
 	if lines[0].Code != wire.IdempotencyMismatch || lines[0].Status != 422 || !*lines[1].Result.Exists {
@@ -190,7 +190,7 @@ func TestPipelineLinesBelongToTheRequestsSession(t *testing.T) {
 		t.Fatalf("the create returned %s, want an ephemeral znode owned by %s", l.raw, o.Owner)
 	}
 	if a := s.do("DELETE /v1/sessions/" + o.ID); a.status != http.StatusNoContent {
-		t.Fatalf("closing the session returned %s, want 204", a.body)
+		t.Fatalf("closing the session returned %d %s, want 204", a.status, a.body)
 	}
 	p.send(`{"id":1,"op":"set","path":"/e","data":"x"}` + "\n" + `{"id":2,"txn":[{"op":"check_session"},{"op":"create","path":"/a"}]}` + "\n{}\n")
 	lines := p.all()

@@ -117,7 +117,7 @@ func TestAStreamIsResetAfterHiddenEventsWithoutTheHistory(t *testing.T) {
 				}
 				res, err := s.unvalidatedClient().Do(req)
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("opening the stream %s: %v", target, err)
 				}
 				defer res.Body.Close()
 				lines := bufio.NewScanner(res.Body)

@@ -76,7 +76,7 @@ func TestAPolicyHidesWhichZnodesExist(t *testing.T) {
 		}
 		existing, missing := s.do(strings.ReplaceAll(request, "NAME", secretMarker)), s.do(strings.ReplaceAll(request, "NAME", "none"))
 		if existing.status != missing.status || strings.ReplaceAll(existing.body, secretMarker, "none") != missing.body {
-			t.Errorf("%s distinguishes an existing znode from a missing one:\n%s\n%s", request, existing.body, missing.body)
+			t.Errorf("%s returned\n%d %s for an existing znode and\n%d %s for a missing one, want the same response", request, existing.status, existing.body, missing.status, missing.body)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestADenialNamesTheCallerThePermissionAndItsSource(t *testing.T) {
 	}
 	s.setPolicy("/own", modelGrants{"": "r"})
 	if got := read[wire.WhoAmI](s.do("GET /v1/whoami?path=/own" + basic("ann")).is(200)).Access; got.May != "r" || got.Policy.May != "r" || got.ACL.May != "cdrwa" {
-		t.Errorf("the access is %+v, want r, from a policy with r and an ACL with cdrwa", got)
+		t.Errorf("ann's access to /own is %q, from the policy %+v and the ACL %+v, want r, from r and cdrwa", got.May, got.Policy, got.ACL)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestConditionalPutNeedsNoPermissionOnTheParent(t *testing.T) {
 
 	s.setPolicy("/teams/pay", modelGrants{"ann": "w"})
 	if p := swap("/teams/pay", "2").fails(403, wire.NoAuth); p.Path != "/teams/pay" || p.Denial.Missing != "r" {
-		t.Errorf("a swap with only w is denied with %q, want the read permission on /teams/pay", p.Detail)
+		t.Errorf("a swap with only w is denied at %s with %+v, want r to be missing on /teams/pay", p.Path, p.Denial)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestImportNeedsNoPermissionOnExistingAncestors(t *testing.T) {
 	}
 	p := s.do(importAs("ann", "/absent/pay?parents=true", leaf("/a", ""))).fails(403, wire.NoAuth)
 	if p.Path != "/absent" || p.Denial.Missing != "c" {
-		t.Errorf("the denial is %q, want only the create permission on /absent", p.Detail)
+		t.Errorf("an import with parents is denied at %s with %+v, want only c to be missing on /absent", p.Path, p.Denial)
 	}
 
 	before := s.state()

@@ -109,7 +109,7 @@ func TestInvalidQueueRequestsChangeNothing(t *testing.T) {
 		s.do(request).fails(400, wire.BadArguments)
 	}
 	if n := s.Proposed() - proposed; n != 0 {
-		t.Errorf("%d transactions were proposed, want none", n)
+		t.Errorf("the invalid requests proposed %d transactions, want none", n)
 	}
 }
 
@@ -186,6 +186,8 @@ func TestAClaimWithoutALeaderFailsInsteadOfReportingAnEmptyQueue(t *testing.T) {
 	s.do(claimJob).fails(503, wire.NoLeader)
 }
 
+// A claim on a queue item that has no TTL belongs to the request's session. Once that session is closed, a repeat of the
+// request gets 410 and the item can be claimed again.
 func TestAClaimWithoutTTLEndsWithItsSession(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)
@@ -281,7 +283,7 @@ func TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish(t *testing.T) {
 			}
 			// A caller that is denied is a monitor, which waits for any readable item.
 			if q := read[wire.Queue](s.do("GET /v1/queues/jobs?wait=1ms").is(200)); (q.Ready == 0) != (c.want == skipped) {
-				t.Errorf("the wait found %d items, want none only if the item is skipped", q.Ready)
+				t.Errorf("the wait found %d ready items, want none = %t", q.Ready, c.want == skipped)
 			}
 			response := s.do(claimJob).is(c.want)
 			switch c.want {
@@ -443,7 +445,7 @@ func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 		w.run(nil, znode.Op{Kind: znode.SetACL, Path: add.Path})
 		time.Sleep(2 * time.Second)
 		if woken.Load() != 1 {
-			t.Error("the worker still waits after the item's ACL was opened")
+			t.Error("the worker's wait did not return 200 after the item's ACL was opened")
 		}
 	})
 }
@@ -464,6 +466,7 @@ func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
 	})
 }
 
+// A long poll of a queue's status ignores an unreadable item, and returns once an ACL change makes that item readable.
 func TestAnItemThatBecomesReadableEndsAWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())

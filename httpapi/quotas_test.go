@@ -31,7 +31,7 @@ func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 	}
 	txn := `{"ops":[{"op":"create","path":"/app/b"},{"op":"create","path":"/other"}]}`
 	if p := s.do("POST /v1/txn"+withJSONBody+txn).fails(507, wire.QuotaExceeded); p.Failed == nil || *p.Failed != 0 {
-		t.Errorf("the transaction was rejected with %+v, want op 0 as the failed one", p)
+		t.Errorf("the transaction was rejected at op %d (-1 if absent), want op 0", or(p.Failed, -1))
 	}
 	s.do("PUT /v1/znodes/other\n\nbeyond the soft quota").is(201)
 
@@ -87,7 +87,7 @@ func TestImportsAndRestoresRespectTheStateSizeQuota(t *testing.T) {
 	export := large.do("GET /v1/tree?include=data").is(200).body
 	p := s.do("PUT /v1/tree\nContent-Type: application/x-ndjson\n\n"+export).fails(507, wire.QuotaExceeded)
 	if !strings.Contains(p.Detail, "HOLT_QUOTA_BYTES") || p.Loaded == nil || p.Loaded.Made != 1 {
-		t.Errorf("the rejection of the import is %+v, want it to name HOLT_QUOTA_BYTES after one created znode", p)
+		t.Errorf("the import was rejected with %q after %+v, want it to name HOLT_QUOTA_BYTES after one created znode", p.Detail, p.Loaded)
 	}
 	if size := read[wire.Cluster](s.do("GET /v1/cluster").is(200)).StateSize; size.QuotaBytes != 1_500_000 || size.StateBytes < 1<<20 {
 		t.Errorf("the size is %+v, want a quota of 1500000 and at least 1 MiB in use", size)

@@ -78,7 +78,7 @@ func TestALargeWriteIsRejectedWhileStalledUploadsUseTheMemoryBudget(t *testing.T
 		time.Sleep(2 * limits.MaxQueueWait)
 		c.do(hog, "PUT /v1/znodes/a\n\n"+strings.Repeat("x", 1<<20)).fails(429, wire.Throttled)
 		if c.Asked() != 0 {
-			t.Error("a rejected write was proposed")
+			t.Errorf("the member made %d proposals, want none for stalled or rejected writes", c.Asked())
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestWritesBeyondTheMemoryBudgetWaitAndThenSucceed(t *testing.T) {
 		c.Fail(apitest.Faults{Hold: true})
 		calls := c.flood(hog, 6, "PUT /v1/znodes/a\n\n"+strings.Repeat("x", 1<<20))
 		if c.Asked() != 2 {
-			t.Errorf("%d writes were read and proposed, want 2", c.Asked())
+			t.Errorf("%d of 6 writes of 1 MiB were read and proposed, want the 2 that fit the budget", c.Asked())
 		}
 		c.Fail(apitest.Faults{})
 		if got := statuses(calls); got[201] != 1 || got[200] != 5 {
