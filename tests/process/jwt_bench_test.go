@@ -52,7 +52,7 @@ func BenchmarkJWT(b *testing.B) {
 		check(err)
 		defer res.Body.Close()
 		if _, err := io.Copy(io.Discard, res.Body); err != nil || res.StatusCode/100 != 2 {
-			b.Fatalf("the request returned %s (read error: %v), want success", res.Status, err)
+			b.Fatalf("%s /pay%s returned %s (read error: %v), want success", method, query, res.Status, err)
 		}
 	}
 	headers := []http.Header{

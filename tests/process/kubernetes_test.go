@@ -79,11 +79,11 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 			r.Host = "holt-client:7070" // the name that clients in the same namespace use
 			resp, err := http.DefaultClient.Do(r)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("GET %s on %s failed: %v, want status 200", path, m.Name, err)
 			}
 			resp.Body.Close()
 			if resp.StatusCode != http.StatusOK {
-				t.Errorf("GET %s returned %s, want 200", path, resp.Status)
+				t.Errorf("GET %s on %s returned %s, want 200", path, m.Name, resp.Status)
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 		r.Host = host + ":7070"
 		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("a request for the host %s failed: %v, want status 200", host, err)
 		}
 		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
 			t.Errorf("a request for the host %s returned %s, want 200", host, resp.Status)

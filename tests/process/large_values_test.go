@@ -29,7 +29,7 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("an operation with values of up to 16 MiB failed: %v, want it to succeed", err)
 		}
 	}
 	follower, absent, ctx := c.Followers()[0], c.Followers()[1], t.Context()
@@ -141,8 +141,8 @@ func TestLargeWritesAreRejectedUntilAllVersion8MembersAreUpgraded(t *testing.T) 
 		for _, w := range writes {
 			status, body := sendAsUser(t, upgraded, "root", "root", w.method, w.target, w.body)
 			if status != http.StatusServiceUnavailable || !strings.Contains(body, "cluster version 9") {
-				t.Errorf("%s %.40s in a mixed cluster returned %d %.300s, want 503 with the required cluster version",
-					w.method, w.target, status, body)
+				t.Errorf("%s %.40s in a mixed cluster led by %s returned %d %.300s, want 503 with the required cluster version",
+					w.method, w.target, leader.Name, status, body)
 			}
 		}
 	}

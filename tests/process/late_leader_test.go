@@ -92,7 +92,7 @@ func TestALargeWriteOnEquallySlowDisksKeepsTheLeader(t *testing.T) {
 	time.Sleep(12 * time.Second) // The members forget how slow their last writes were.
 	leader := c.Leader()
 	if _, err := leader.Client().Put(t.Context(), "/large", make([]byte, 5<<20), client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write of 5 MiB on slow disks failed: %v, want it to succeed", err)
 	}
 	if now := c.Leader(); now != leader || leader.Log.Has("giving up leadership") || leader.Log.Has("withheld") {
 		t.Errorf("the leader was %s and is now %s, want the same leader, with no withheld append or resignation in its log", leader.Name, now.Name)

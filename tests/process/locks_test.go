@@ -84,7 +84,7 @@ func TestALockedCommandIsKilledBeforeTheNextClientGetsTheLock(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := session.Mutex("/" + name).Lock(ctx); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Lock() after the holder was %s = %v, want success", name, err)
 			}
 			for _, pid := range all {
 				if alive(pid) {
@@ -113,7 +113,7 @@ func TestLockKillsLeftoverProcessesBeforeReleasing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := session.Mutex("/a").Lock(t.Context()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Lock() while the holder's command exits = %v, want success", err)
 	}
 	if alive(stray[0]) {
 		t.Error("the command's background process is still running although another client holds the lock")
@@ -127,7 +127,7 @@ func wantExitStatus(t *testing.T, cmd *exec.Cmd, code int) {
 	err := cmd.Wait()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != code {
-		t.Errorf("Wait() = %v, want exit status %d", err, code)
+		t.Errorf("%q ended with the error %v, want exit status %d", cmd.Args[1:], err, code)
 	}
 }
 
@@ -296,14 +296,14 @@ func TestALockWaiterKeepsItsPositionWhenItsMemberIsKilled(t *testing.T) {
 	defer all.Wait()
 	for i := range 3 {
 		all.Go(func() { lockAndUnlock(i) })
-		harness.Eventually(t, harness.SettleTime, "the waiter is queued", func() bool {
+		harness.Eventually(t, harness.SettleTime, fmt.Sprintf("waiter %d is queued", i), func() bool {
 			s, err := c.Client(0).Stat(ctx, "/a", client.Linearizable)
 			return err == nil && s.Stat.NumChildren == int64(i+2)
 		})
 	}
 	c.Members[1].Kill()
 	if err := holder.Unlock(ctx); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Unlock() after a member was killed = %v, want success", err)
 	}
 	for want := range 3 {
 		if got := <-order; got != want {
@@ -366,7 +366,7 @@ func TestALockReleaseWakesOneOfAThousandWaiters(t *testing.T) {
 		r.Header.Set("Holt-Session", string(session.ID))
 		res, err := http.DefaultClient.Do(r)
 		if err != nil {
-			t.Errorf("sending the lock request: %v", err)
+			t.Errorf("%s %s failed: %v, want a response", method, q, err)
 			return 0
 		}
 		defer res.Body.Close()

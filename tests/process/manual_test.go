@@ -26,7 +26,7 @@ func helpOf(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := bin.Command(t.Context(), append([]string{"help"}, args...)...).Output()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("holt help %s failed: %v, want it to succeed", strings.Join(args, " "), err)
 	}
 	return string(out)
 }
@@ -99,7 +99,7 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 	_, _, body := m.Get("/v1/limits")
 	var limits map[string]int64
 	if err := json.Unmarshal([]byte(body), &limits); err != nil {
-		t.Fatal(err)
+		t.Fatalf("GET /v1/limits returned %q, want a JSON object of integers: %v", body, err)
 	}
 	page := readFile(t, "docs/limits.md")
 	for field := range limits {

@@ -68,6 +68,8 @@ func exposedLabels(t *testing.T, m *harness.Member) map[string]map[string][]stri
 	return exposed
 }
 
+// The alert rules and the Grafana dashboard's panels refer only to metrics, labels and label values that a member
+// exports.
 func TestAlertsAndPanelsUseOnlyMetricsAndLabelsThatExist(t *testing.T) {
 	t.Parallel()
 	m, dir := bin.NewMember(t, "a"), t.TempDir()
@@ -236,7 +238,7 @@ func TestPrometheusAlertsOnlyOnRealLag(t *testing.T) {
 	query := startPrometheus(t, c.Members, observer)
 	await := func(expr string) {
 		t.Helper()
-		harness.Eventually(t, 2*harness.SettleTime, expr, func() bool { return len(query(expr)) > 0 })
+		harness.Eventually(t, 2*harness.SettleTime, "the query "+expr+" has a result", func() bool { return len(query(expr)) > 0 })
 	}
 	l := startLoad(t, c)
 	await("sum(up) == 4")

@@ -54,7 +54,7 @@ func samples(t *testing.T, m *harness.Member) map[string]float64 {
 	t.Helper()
 	status, _, body := m.Get("/metrics")
 	if status != 200 {
-		t.Fatalf("/metrics returned %d, want 200", status)
+		t.Fatalf("/metrics on %s returned %d, want 200", m.Name, status)
 	}
 	out := make(map[string]float64)
 	for line := range strings.Lines(body) {

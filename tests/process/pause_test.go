@@ -33,7 +33,7 @@ func TestAKeyedWriteSentDuringALongPauseIsRefusedUnlessTheMemberIsAlone(t *testi
 					_ = conn.SetDeadline(time.Now().Add(harness.Patience))
 					res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 					if err != nil {
-						t.Fatal(err)
+						t.Fatalf("reading the response to PUT /v1/znodes/x failed: %v, want a response", err)
 					}
 					defer res.Body.Close()
 					body, _ := io.ReadAll(res.Body)

@@ -279,7 +279,7 @@ func runRequests(t *testing.T, c *closedCluster, row permissionRow, user string,
 		var opened struct{ ID string }
 		_, body := sendAsUser(t, c.Member, user, user, "POST", "/v1/sessions?timeout=5m", "")
 		if err := json.Unmarshal([]byte(body), &opened); err != nil {
-			t.Fatal(err)
+			t.Fatalf("opening a session as %s returned %q, want JSON: %v", user, body, err)
 		}
 		vars["SESSION"] = opened.ID
 	}
@@ -331,12 +331,12 @@ func sendRequestText(t *testing.T, url, user, request string) (status int, body 
 	}
 	res, err := http.DefaultClient.Do(r)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s %s as %s failed: %v, want a response", method, target, user, err)
 	}
 	defer res.Body.Close()
 	received, err := io.ReadAll(res.Body)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the response to %s %s as %s failed: %v", method, target, user, err)
 	}
 	return res.StatusCode, string(received)
 }
@@ -434,7 +434,8 @@ func TestSubcommandsThatLackAPermissionNameItAndChangeNothing(t *testing.T) {
 	} {
 		untouched := c.run(t, runScript, permissionRow{given: tt.row.given, do: "true"}, limitedUser, tt.row.needs, true)
 		if got := c.run(t, runScript, tt.row, limitedUser, tt.row.needs, true); !got.failed || !strings.Contains(got.raw, tt.want) || got.tree != untouched.tree {
-			t.Errorf("with the permissions %q, %s gives\n%s%swant a failure with %q and no change", tt.row.needs, tt.row.do, got.raw, got.tree, tt.want)
+			t.Errorf("with the permissions %q, %s gives\n%s%swant a failure with %q and the unchanged tree\n%s",
+				tt.row.needs, tt.row.do, got.raw, got.tree, tt.want, untouched.tree)
 		}
 	}
 }
@@ -472,7 +473,7 @@ func TestEverySubcommandHasARowOfPermissions(t *testing.T) {
 	page, err := bin.Command(t.Context(), "man").Output()
 	headings := regexp.MustCompile(`(?m)^\.SS holt((?: [a-z][\w\\-]*)+)`).FindAllStringSubmatch(string(page), -1)
 	if err != nil || len(headings) == 0 {
-		t.Fatalf("holt man names no subcommands: %v", err)
+		t.Fatalf("holt man names %d subcommands (error: %v), want at least one and no error", len(headings), err)
 	}
 	for _, heading := range headings {
 		name := strings.ReplaceAll(heading[1][1:], `\`, "")

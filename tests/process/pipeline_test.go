@@ -75,17 +75,17 @@ func TestAPipelineRespondsBeforeItsRequestEnds(t *testing.T) {
 			for n := range 3 {
 				p.mustSend(t, fmt.Sprintf(`{"id":"%s","op":"create","path":"/n-","mode":"persistent_sequential"}`+"\n", protocol))
 				if a := p.mustReceive(t); a.Code != "ok" || a.Line != uint64(n+1) || string(a.ID) != `"`+protocol+`"` {
-					t.Errorf("%s: line %d returned %+v, want ok with its line number and ID", protocol, n+1, a)
+					t.Errorf("%s on %s: line %d returned %+v, want ok with its line number and ID", protocol, m.Name, n+1, a)
 				}
 			}
 			if open := m.Metric("holt_pipelines"); open != 1 {
-				t.Errorf("%s: holt_pipelines = %v, want 1", protocol, open)
+				t.Errorf("%s on %s: holt_pipelines = %v, want 1", protocol, m.Name, open)
 			}
 			_ = p.in.Close()
 			if _, err := p.next(); err != io.EOF {
-				t.Errorf("%s: reading after the last response returned %v, want EOF", protocol, err)
+				t.Errorf("%s on %s: reading after the last response returned %v, want EOF", protocol, m.Name, err)
 			}
-			harness.Eventually(t, endTime, "the pipeline is closed", func() bool { return m.Metric("holt_pipelines") == 0 })
+			harness.Eventually(t, endTime, "the "+protocol+" pipeline on "+m.Name+" is closed", func() bool { return m.Metric("holt_pipelines") == 0 })
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.SettleTime)
@@ -105,7 +105,7 @@ func TestAPipelineRespondsBeforeItsRequestEnds(t *testing.T) {
 	responses := bufio.NewScanner(out)
 	for _, line := range []string{`{"id":1,"op":"create","path":"/by-curl"}`, `{"id":2,"op":"get","path":"/by-curl"}`} {
 		if _, err := io.WriteString(in, line+"\n"); err != nil {
-			t.Fatal(err)
+			t.Fatalf("sending %s to curl failed: %v, want the pipeline to stay open", line, err)
 		}
 		if !responses.Scan() || !strings.Contains(responses.Text(), `"code":"ok"`) {
 			t.Errorf("sending %s through curl returned %q, want ok", line, responses.Text())
@@ -116,7 +116,7 @@ func TestAPipelineRespondsBeforeItsRequestEnds(t *testing.T) {
 		t.Errorf("curl failed: %v", err)
 	}
 	if children := childrenOf(t, c, "/"); len(children) != 3*3*len(pipeProtocols)+1 {
-		t.Errorf("the pipelines created %d znodes, want one for each create: %v", len(children), children)
+		t.Errorf("the pipelines created %d znodes, want %d: %v", len(children), 3*3*len(pipeProtocols)+1, children)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestBrokenLinesChangeNothing(t *testing.T) {
 				t.Errorf("%s: the line %.60s returned %+v, want %s with an error status and a detail", protocol, line.text, a, line.code)
 			}
 			if a := p.mustReceive(t); a.Code != "ok" || string(a.ID) != `"well"` || a.Zxid != before {
-				t.Errorf("%s: the read after %.60s returned %+v, want ok at an unchanged zxid", protocol, line.text, a)
+				t.Errorf("%s: the read after %.60s returned %+v, want ok with the ID \"well\" at the unchanged zxid %d", protocol, line.text, a, before)
 			}
 		}
 		p.mustSend(t, `{"op":"set","path":"/z","data":"half a line`)
@@ -288,6 +288,6 @@ func TestMemoryDoesNotGrowWithTheNumberOfPipelineLines(t *testing.T) {
 	}
 	z, err := m.Client().Get(t.Context(), "/z", client.Linearizable)
 	if err != nil || z.Stat.Version != int64(lines) {
-		t.Errorf("after %d sets, the version is %d (error: %v), want one version per set", lines, z.Stat.Version, err)
+		t.Errorf("after %d sets, Get(/z) = %+v, %v, want one version per set", lines, z, err)
 	}
 }

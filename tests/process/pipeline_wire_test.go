@@ -111,7 +111,7 @@ func mustOpenPipe(t *testing.T, protocol string, m *harness.Member) *pipe {
 	t.Helper()
 	p, err := openPipe(t.Context(), pipeTransport(t, protocol), m, harness.SettleTime)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening a pipeline to %s over %s failed: %v, want it to succeed", m.Name, protocol, err)
 	}
 	t.Cleanup(p.close)
 	return p
@@ -121,7 +121,7 @@ func mustOpenPipe(t *testing.T, protocol string, m *harness.Member) *pipe {
 func (p *pipe) mustSend(t *testing.T, text string) {
 	t.Helper()
 	if _, err := io.WriteString(p.in, text); err != nil {
-		t.Fatalf("writing to the pipeline: %v", err)
+		t.Fatalf("writing %.60q to the pipeline failed: %v, want the pipeline to stay open", text, err)
 	}
 }
 
@@ -130,7 +130,7 @@ func (p *pipe) mustReceive(t *testing.T) pipeResponse {
 	t.Helper()
 	a, err := p.next()
 	if err != nil {
-		t.Fatalf("reading a response from the pipeline: %v", err)
+		t.Fatalf("reading from the pipeline failed: %v, want the response to the next line", err)
 	}
 	return a
 }

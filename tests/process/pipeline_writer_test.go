@@ -61,7 +61,7 @@ func (w *pipeWriter) run(ctx context.Context) {
 	lastProgress := time.Now()
 	for ctx.Err() == nil || w.acknowledged < sent {
 		if time.Since(lastProgress) > harness.SettleTime {
-			w.t.Errorf("pipeline %d: no response for %v", w.number, harness.SettleTime)
+			w.t.Errorf("pipeline %d: line %d got no response for %v", w.number, w.acknowledged, harness.SettleTime)
 			return
 		}
 		before := w.acknowledged
@@ -176,7 +176,7 @@ func (w *pipeWriter) runWithClient(ctx context.Context) {
 		}
 		a, err := r.Decode()
 		if err != nil || !w.accept(a) {
-			w.t.Errorf("pipeline %d: unexpected response %s (decoding error: %v)", w.number, r.Text, err)
+			w.t.Errorf("pipeline %d: line %d returned %s (decoding error: %v), want ok", w.number, w.acknowledged, r.Text, err)
 			return
 		}
 	}

@@ -28,12 +28,12 @@ func TestAPolicyGovernsZooKeeperClients(t *testing.T) {
 	}
 	owner, stranger := zktest.Connect(t, time.Minute, zktest.Addr(m)), zktest.Connect(t, time.Minute, zktest.Addr(m))
 	if err := owner.AddAuth("digest", []byte("ann:a long password")); err != nil {
-		t.Fatal(err)
+		t.Fatalf("logging in as ann failed: %v, want it to succeed", err)
 	}
 	open := zk.WorldACL(zk.PermAll)
 	for _, path := range []string{"/pay", "/pay/secret"} {
 		if _, err := owner.Create(path, []byte("x"), 0, open); err != nil {
-			t.Fatal(err)
+			t.Fatalf("creating %s as a member of the policy's group failed: %v, want it to succeed", path, err)
 		}
 	}
 	for _, path := range []string{"/pay/secret", "/pay/missing"} {
@@ -49,7 +49,7 @@ func TestAPolicyGovernsZooKeeperClients(t *testing.T) {
 			"delete":   func() error { return stranger.Delete(path, -1) },
 		} {
 			if err := try(); !errors.Is(err, zk.ErrNoAuth) {
-				t.Errorf("%s of %s returned %v, want ErrNoAuth", name, path, err)
+				t.Errorf("an anonymous %s of %s returned %v, want ErrNoAuth", name, path, err)
 			}
 		}
 	}

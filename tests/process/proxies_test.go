@@ -58,14 +58,14 @@ func TestProxiesAsTheManualSetsThemUp(t *testing.T) {
 		url := startNginx(t, m, conf, "/coordination/readyz") + "/coordination"
 		res, err := http.Post(url+"/v1/znodes/below", "", strings.NewReader("x"))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("creating a znode under the prefix failed: %v, want status 201", err)
 		}
 		res.Body.Close()
 		if at := res.Header.Get("Location"); res.StatusCode != http.StatusCreated || !strings.HasSuffix(at, "/coordination/v1/znodes/below") {
 			t.Errorf("creating a znode returned %s with Location %q, want 201 and a location with the prefix", res.Status, at)
 		}
 		if res, err = http.Get(url + "/ui/"); err != nil {
-			t.Fatal(err)
+			t.Fatalf("loading the web UI under the prefix failed: %v, want status 200", err)
 		}
 		defer res.Body.Close()
 		if res.StatusCode != http.StatusOK {
@@ -109,7 +109,7 @@ func TestAClientCannotChooseItsAddressBehindTheManualsProxies(t *testing.T) {
 			r.SetBasicAuth("ann", strings.Repeat("x", 10_000)) // as long as a JWT with 200 groups
 			res, err := web.Do(r)
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("%s %s through the proxy failed: %v, want a response", r.Method, r.URL.Path, err)
 			}
 			body, _ = io.ReadAll(res.Body)
 			res.Body.Close()
@@ -177,7 +177,7 @@ func checkClientThroughProxy(t *testing.T, url, path string) {
 	defer c.Close()
 	created, err := c.Put(t.Context(), path, []byte("one"), client.CreateOnly())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("creating %s through the proxy failed: %v, want it to succeed", path, err)
 	}
 	read, err := c.Get(t.Context(), path, client.Local)
 	if err != nil || read.Tag != created.Tag {

@@ -60,7 +60,7 @@ func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {
 	session := conn.SessionID()
 	_, _, created, err := conn.ExistsW("/signal")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("setting a watch through the balancer failed: %v, want it to succeed", err)
 	}
 	serving := func() *harness.Member {
 		at := -1

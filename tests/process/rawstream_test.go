@@ -54,7 +54,7 @@ func (s *rawStream) received(t *testing.T) string {
 			return s.got.String()
 		case errors.Is(readErr, syscall.EINTR):
 		case readErr != nil || n == 0:
-			t.Fatalf("the stream ended: %v", readErr)
+			t.Fatalf("the stream ended (read error: %v) after %q, want it to stay open", readErr, s.got.String())
 		default:
 			s.got.Write(buf[:n])
 		}

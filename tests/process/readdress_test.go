@@ -50,7 +50,7 @@ func TestReaddressRecoversAClusterWhoseMembersAllMoved(t *testing.T) {
 	for _, m := range c.Members {
 		m.Kill()
 		if code, out := holt(t, "readdress", "--data-dir", m.Dir, strings.Join(list, ", ")); code != 0 || !strings.Contains(out, m.RaftAddr) {
-			t.Fatalf("holt readdress exited with %d, want 0 and the new address:\n%s", code, out)
+			t.Fatalf("holt readdress on %s exited with %d, want 0 and the new address %s:\n%s", m.Name, code, m.RaftAddr, out)
 		}
 	}
 	c.Start()
@@ -62,7 +62,7 @@ func TestReaddressRecoversAClusterWhoseMembersAllMoved(t *testing.T) {
 	}
 	for _, m := range c.Members {
 		if known := c.Known(m.Name); known.RaftAddr != m.RaftAddr || known.URL != m.URL {
-			t.Errorf("%s is listed as %+v, want its new addresses", m.Name, known)
+			t.Errorf("%s is listed as %+v, want its new addresses %s and %s", m.Name, known, m.RaftAddr, m.URL)
 		}
 	}
 }

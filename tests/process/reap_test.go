@@ -31,7 +31,7 @@ func createWithTTL(t *testing.T, c *client.Client, path string, ttl time.Duratio
 	t.Helper()
 	m := expiringZnode{path: path, set: time.Now()}
 	if _, err := c.CreateAs(t.Context(), path, nil, client.Making{Mode: client.PersistentWithTTL, TTL: ttl}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("creating %s with a TTL of %v failed: %v, want it to succeed", path, ttl, err)
 	}
 	return m
 }
@@ -152,7 +152,7 @@ func TestEmptiedContainersAreDeletedAcrossALeaderKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := cl.Create(t.Context(), "/c/used/again", nil, client.Persistent); err != nil {
-		t.Fatal(err)
+		t.Fatalf("creating a child in the container that was just emptied failed: %v, want the container to still exist", err)
 	}
 	inner.awaitDeletion(t, f, linger)
 	outer := expiringZnode{path: "/c/outer", set: inner.set.Add(linger)}

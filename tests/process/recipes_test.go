@@ -162,7 +162,7 @@ func TestShellRecipesKeepTheirInvariantsUnderFaults(t *testing.T) {
 		for file, n := range before {
 			harness.Eventually(t, harness.SettleTime, "progress in "+file, func() bool {
 				if s.log.Has("failed in copy") {
-					t.Fatal("a recipe has violated its invariant")
+					t.Fatal(`a recipe has violated its invariant: see the line with "failed in copy" in the log of the recipes`)
 				}
 				return len(s.numbers(file)) > n
 			})
@@ -213,7 +213,7 @@ func (s *recipeShell) checkInvariants(copies int) {
 		file := fmt.Sprint("followed", id)
 		harness.Eventually(t, harness.SettleTime, "the last value in "+file, func() bool { return slices.Contains(s.numbers(file), last) })
 		if values := s.numbers(file); !slices.IsSorted(values) || len(slices.Compact(slices.Clone(values))) != len(values) {
-			t.Errorf("follow reported the values %v, want them to increase strictly", values)
+			t.Errorf("in copy %d, follow reported the values %v, want them to increase strictly", id, values)
 		}
 	}
 	t.Logf("%d increments, %d fenced updates, %d barriers, %d items, %d configurations",

@@ -147,7 +147,7 @@ func readTruth(t *testing.T, c *harness.Cluster, last, now uint64) *properties.T
 	}
 	truth, err := properties.NewTruth(all[0], znode.Zxid(now), nil)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the events of %s are not a valid history: %v", c.Members[0].Name, err)
 	}
 	return truth
 }
@@ -161,7 +161,7 @@ func historyOf(t *testing.T, m *harness.Member, last uint64) []znode.Record {
 	}
 	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.SettleTime}).Do(request)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening a stream of all events on %s failed: %v, want it to succeed", m.Name, err)
 	}
 	defer res.Body.Close()
 	stream := harness.NewEventStream(bufio.NewReader(res.Body))
@@ -224,7 +224,7 @@ func checkStream(t *testing.T, truth *properties.Truth, f *harness.Follower, fil
 	f.Stop()
 	r := recording(t, f, filter)
 	if err := properties.All(truth, r); err != nil {
-		t.Errorf("the stream violates a guarantee: %v", err)
+		t.Errorf("the stream %s violates a guarantee: %v", f.Target, err)
 	}
 	messages := 0
 	for _, s := range r.Steps {

@@ -130,12 +130,12 @@ func TestNginxFollowsRegisteredServersUnderLoad(t *testing.T) {
 			cluster.Leader().Kill()
 		}
 		next := add(round)
-		harness.Eventually(t, harness.ReadyTime, "the new server gets requests", func() bool { return next.served.Load() >= 20 })
+		harness.Eventually(t, harness.ReadyTime, fmt.Sprintf("the new server %d gets requests", round), func() bool { return next.served.Load() >= 20 })
 		if round%2 == 0 {
 			old.stop() // This server exits while it is still registered.
 		}
 		old.deregister()
-		harness.Eventually(t, harness.ReadyTime, "the old server leaves the configuration", func() bool { return !configured(old) })
+		harness.Eventually(t, harness.ReadyTime, fmt.Sprintf("the old server %d leaves the configuration", round-1), func() bool { return !configured(old) })
 		old.stop()
 		old = next
 	}

@@ -85,7 +85,7 @@ func newReplacement(t *testing.T, old *harness.Member) *harness.Member {
 func wantNoDataDirectory(t *testing.T, m *harness.Member) {
 	t.Helper()
 	if _, err := os.Stat(m.Dir); !os.IsNotExist(err) {
-		t.Errorf("Stat() of the data directory = %v, want it not to exist", err)
+		t.Errorf("Stat() of the data directory of %s = %v, want it not to exist", m.Name, err)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestARunningMemberIsNotReplaced(t *testing.T) {
 	wantRefusal(newReplacement(t, c.Members[2]), "is still running")
 	for _, m := range c.Members {
 		if known := c.Known(m.Name); !known.Voter || known.URL != m.URL {
-			t.Errorf("member %s is now %+v, want a voter at its original URL", m.Name, known)
+			t.Errorf("member %s is now %+v, want a voter at its original URL %s", m.Name, known, m.URL)
 		}
 	}
 }
@@ -134,11 +134,11 @@ func TestReplacementsNeverBootstrapACluster(t *testing.T) {
 		m.Start()
 	}
 	for _, m := range replacements {
-		harness.Eventually(t, harness.SettleTime, "the replacement waits for the cluster", func() bool { return m.Log.Has("cannot reach the cluster to join") })
+		harness.Eventually(t, harness.SettleTime, "replacement "+m.Name+" waits for the cluster", func() bool { return m.Log.Has("cannot reach the cluster to join") })
 	}
 	c.Members[0].Start()
 	for _, m := range replacements { // The third message comes after twice the time that a bootstrap waits for a missing member.
-		harness.Eventually(t, harness.SettleTime, "the replacement waits for a leader", func() bool { return strings.Count(m.Log.String(), "no leader responds") >= 3 })
+		harness.Eventually(t, harness.SettleTime, "replacement "+m.Name+" waits for a leader", func() bool { return strings.Count(m.Log.String(), "no leader responds") >= 3 })
 		m.Signal(syscall.SIGTERM)
 		m.Exit(endTime)
 		wantNoDataDirectory(t, m)
@@ -169,7 +169,7 @@ func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	awaitWrite(t, survivor, "/after")
 	leader.Start().Ready()
 	if known := now.Known(m.Name); known.RaftAddr != m.RaftAddr || !known.Voter {
-		t.Errorf("after the old member resumed, the cluster lists its name as %+v, want a voter at the replacement's address", known)
+		t.Errorf("after the old member resumed, the cluster lists its name as %+v, want a voter at the replacement's address %s", known, m.RaftAddr)
 	}
 	old.Kill()
 	l.awaitWrites(100)

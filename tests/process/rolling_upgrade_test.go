@@ -49,12 +49,12 @@ func sendAsUser(t *testing.T, m *harness.Member, user, password, method, target,
 	}
 	res, err := http.DefaultClient.Do(r)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s %.100s on %s as %s failed: %v, want a response", method, target, m.Name, user, err)
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the response to %s %.100s on %s failed: %v", method, target, m.Name, err)
 	}
 	return res.StatusCode, string(text)
 }
@@ -126,17 +126,17 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		})
 		for _, w := range newWrites {
 			if status, body := asRoot(m, w.method, w.target, w.body); status != http.StatusServiceUnavailable && !strings.Contains(body, "no_user") {
-				t.Errorf("%s %s in a mixed cluster: %d %s, want 503 or no_user", w.method, w.target, status, body)
+				t.Errorf("%s %s on %s in a mixed cluster returned %d %s, want 503 or no_user", w.method, w.target, m.Name, status, body)
 			}
 		}
 		if status, body := asRoot(m, "PUT", "/v1/snapshot?replace=true&with_access=true", oldBackup); status != http.StatusNotImplemented {
-			t.Errorf("a restore with access in a mixed cluster: %d %s, want 501", status, body)
+			t.Errorf("a restore with access on %s in a mixed cluster returned %d %s, want 501", m.Name, status, body)
 		}
 		if status, body := asRoot(m, "PUT", fmt.Sprintf("/v1/znodes/own%d?acl=auth::cdrwa", i), "x"); status != http.StatusCreated {
-			t.Errorf("a write with a login in a mixed cluster: %d %s, want 201", status, body)
+			t.Errorf("a write with a login on %s in a mixed cluster returned %d %s, want 201", m.Name, status, body)
 		}
 		if zktest.Word(zktest.Addr(m), "isro") == "rw" {
-			t.Error("the ZooKeeper port serves sessions in a mixed cluster, want it to wait until all members are upgraded")
+			t.Errorf("the ZooKeeper port of %s serves sessions in a mixed cluster, want it to wait until all members are upgraded", m.Name)
 		}
 		awaitWrites()
 		for _, old := range c.Members[i+1:] {
@@ -158,7 +158,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 	<-stopped
 	for i := range acknowledged.Load() {
 		if _, err := writer.Get(t.Context(), fmt.Sprintf("/w%d", i), client.Local); err != nil {
-			t.Fatalf("reading the acknowledged write %d: %v", i, err)
+			t.Fatalf("after the upgrade, Get(/w%d) = %v, want the acknowledged write", i, err)
 		}
 	}
 
@@ -169,7 +169,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		owner, anonymous int
 	}{{"", oldBackup, 404, 403}, {"&with_access=true", oldBackup, 404, 404}, {"", backup, 200, 403}} {
 		if status, body := asRoot(c.Members[1], "PUT", "/v1/snapshot?replace=true"+step.query, step.backup); status != http.StatusOK {
-			t.Fatalf("restoring a backup returned %d %s, want 200", status, body)
+			t.Fatalf("restoring a backup (the old one: %t) with replace=true%s returned %d %s, want 200", step.backup == oldBackup, step.query, status, body)
 		}
 		for _, m := range c.Members {
 			const secret = "/v1/znodes/pay/secret?consistency=linearizable"
@@ -200,7 +200,7 @@ func TestPolicySubcommandsControlAccessToASubtree(t *testing.T) {
 		cmd.Env = []string{"HOLT_ENDPOINTS=" + m.URL}
 		out, err := cmd.CombinedOutput()
 		if err != nil && !errors.As(err, new(*exec.ExitError)) {
-			t.Fatal(err)
+			t.Fatalf("running holt %s failed: %v", line, err)
 		}
 		return cmd.ProcessState.ExitCode(), string(bytes.TrimSpace(out))
 	}

@@ -29,7 +29,7 @@ func TestAnEphemeralLockNeverMisreportsItsOwner(t *testing.T) {
 		w, err := s.Client().Keyed("lock-of-"+s.Owner).PutAs(t.Context(), "/lock", nil, client.Any(), client.Making{Mode: client.Ephemeral})
 		var failed *client.Error
 		if err != nil && !errors.As(err, &failed) {
-			t.Fatal(err)
+			t.Fatalf("creating /lock in session %s returned %v, want success or a *client.Error", s.Owner, err)
 		}
 		return w, failed
 	}
@@ -38,7 +38,7 @@ func TestAnEphemeralLockNeverMisreportsItsOwner(t *testing.T) {
 		t.Fatalf("ann could not take the free lock: %v", failed)
 	}
 	if _, failed = lock(bob); failed == nil || failed.Code() != client.NodeExists || failed.Problem.EphemeralOwner == nil || *failed.Problem.EphemeralOwner != ann.Owner {
-		t.Errorf("bob's attempt to take ann's lock returned %v, want node_exists with ann as the owner", failed)
+		t.Errorf("bob's attempt to take ann's lock returned %v, want node_exists with the ephemeral_owner %s", failed, ann.Owner)
 	}
 	czxid := held.Stat.Czxid
 	data := "ann's"

@@ -304,14 +304,14 @@ func (r *runbooks) openSession() {
 	ctx := r.t.Context()
 	var err error
 	if r.session, err = r.app.OpenSession(ctx, 15*time.Second); err != nil {
-		r.t.Fatal(err)
+		r.t.Fatalf("opening the application's session failed: %v, want it to succeed", err)
 	}
 	r.t.Cleanup(r.session.Leave)
 	if _, err := r.session.Mutex("/lock").Lock(ctx); err != nil {
-		r.t.Fatal(err)
+		r.t.Fatalf("taking the application's lock failed: %v, want it to succeed", err)
 	}
 	if _, err := r.session.Client().Create(ctx, "/service", nil, client.Ephemeral); err != nil {
-		r.t.Fatal(err)
+		r.t.Fatalf("registering the application's service failed: %v, want it to succeed", err)
 	}
 	r.ephemerals = r.must(showEphemerals)
 }
@@ -327,7 +327,7 @@ func (r *runbooks) checkApplication(mayHaveEnded bool) {
 	}
 	path := r.unique("/steps/")
 	if _, err := r.session.Client().Put(r.t.Context(), path, nil, client.Any()); err != nil || r.session.Err() != nil {
-		r.t.Fatalf("Put() = %v, and the session's Err() = %v, want nil for both", err, r.session.Err())
+		r.t.Fatalf("Put(%s) = %v, and the session's Err() = %v, want nil for both", path, err, r.session.Err())
 	}
 	if got := r.must(showEphemerals); got != r.ephemerals {
 		r.t.Fatalf("the lock and the registration are:\n%s\nwant:\n%s", got, r.ephemerals)

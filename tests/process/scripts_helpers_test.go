@@ -161,7 +161,7 @@ func (r *scriptRig) send(method, route, body string) string {
 		return err == nil && status < http.StatusInternalServerError
 	})
 	if status >= http.StatusBadRequest && status != http.StatusNotFound && status != http.StatusGone {
-		r.t.Fatalf("%s %s = %s, want success", method, route, text)
+		r.t.Fatalf("%s %s = %d %s, want success", method, route, status, text)
 	}
 	return string(text)
 }
@@ -194,7 +194,7 @@ func (r *scriptRig) children(path string) []listedChild {
 	var listing struct{ Children []listedChild }
 	text := r.send(http.MethodGet, "/children"+escapeZnode(path)+"?include=data,stat&consistency=linearizable", "")
 	if err := json.Unmarshal([]byte(text), &listing); err != nil {
-		r.t.Fatal(err)
+		r.t.Fatalf("listing the children of %s returned %q, want JSON: %v", path, text, err)
 	}
 	return listing.Children
 }
@@ -302,7 +302,7 @@ func (s *runningScript) wantOutput(want string) *runningScript {
 func (s *runningScript) stop(signal string) *runningScript {
 	s.r.t.Helper()
 	if s.hasExited() {
-		s.r.t.Fatalf("%q has exited by itself", s.args)
+		s.r.t.Fatalf("%q has exited by itself with %q, want it to run until SIG%s", s.args, s.errors, signal)
 	}
 	fmt.Fprintln(s.signals, signal)
 	s.r.await(fmt.Sprintf("%q has exited after SIG%s", s.args, signal), s.hasExited)

@@ -189,7 +189,7 @@ func TestASecondClusterGivesWayAndIsNamed(t *testing.T) {
 			empty[0].Ready()
 			startAll(away)
 			for _, m := range empty {
-				harness.Eventually(t, harness.SettleTime, m.Name+" gives way", func() bool {
+				harness.Eventually(t, harness.SettleTime, m.Name+" refuses reads as a second cluster and is not ready", func() bool {
 					status, _, body := m.Get("/v1/znodes/config")
 					refuses := status == http.StatusServiceUnavailable && strings.Contains(body, "second cluster")
 					return refuses && m.Status("/readyz") == http.StatusServiceUnavailable
@@ -216,7 +216,7 @@ func TestASecondClusterGivesWayAndIsNamed(t *testing.T) {
 				m.Start().Ready()
 			}
 			c.Equal()
-			harness.Eventually(t, harness.SettleTime, "the finding has ended", func() bool {
+			harness.Eventually(t, harness.SettleTime, "holt doctor no longer reports second_cluster", func() bool {
 				_, out := holt(t, "doctor", "--endpoints", away[0].URL)
 				return !strings.Contains(out, "second_cluster")
 			})

@@ -70,12 +70,12 @@ func TestTheReasonForASessionsEndIsReported(t *testing.T) {
 			name = l.Owner
 		}
 		retryUntilStatus(t, c, http.StatusNoContent, http.MethodDelete, "/v1/sessions/"+name, "", "")
-		f.Await(endTime, "the cause", func(m harness.Message) bool { return strings.Contains(m.Data, `"cause":"session_`+reason+`"`) })
-		end := own.Await(endTime, "the session event", func(m harness.Message) bool { return m.Event == "session" })
+		f.Await(endTime, "a deletion with the cause session_"+reason, func(m harness.Message) bool { return strings.Contains(m.Data, `"cause":"session_`+reason+`"`) })
+		end := own.Await(endTime, "the session event of the "+reason+" session", func(m harness.Message) bool { return m.Event == "session" })
 		if s := parseMessage(t, end.Message); s.State != reason || s.Owner != l.Owner {
 			t.Errorf("the session event is %s, want state %s and owner %s", end.Data, reason, l.Owner)
 		}
-		harness.Eventually(t, endTime, "the session's stream is closed", func() bool { return own.Connections()[0].Over })
+		harness.Eventually(t, endTime, "the stream of the "+reason+" session has ended", func() bool { return own.Connections()[0].Over })
 		if first := own.Connections()[0]; !first.InOrder || first.Messages[len(first.Messages)-1] != end {
 			t.Errorf("the stream ended (cleanly: %v) after %+v, want a clean end after the session event", first.InOrder, first.Messages)
 		}
@@ -85,7 +85,7 @@ func TestTheReasonForASessionsEndIsReported(t *testing.T) {
 			retryUntilStatus(t, m.Alone(), http.StatusGone, http.MethodGet, "/v1/sessions/"+l.ID, "", "")
 			if status, body := sendOnce(t, http.MethodGet, m.URL+"/v1/znodes", l.ID, ""); status != http.StatusGone ||
 				!strings.Contains(body, `"reason":"`+reason+`"`) {
-				t.Errorf("a read in a session that was %s returned %d %s, want 410 with that reason", reason, status, body)
+				t.Errorf("a read on %s in a session that was %s returned %d %s, want 410 with that reason", m.Name, reason, status, body)
 			}
 		}
 	}
@@ -150,7 +150,7 @@ func TestAOneShotWatchOutlivesItsMember(t *testing.T) {
 	writer := c.Client(0)
 	first, err := writer.Put(t.Context(), "/job", []byte("1"), client.CreateOnly())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("creating the watched znode after the leader was killed failed: %v, want it to succeed", err)
 	}
 	if _, err := writer.Put(t.Context(), "/job", []byte("2"), client.Any()); err != nil {
 		t.Fatal(err)
@@ -266,7 +266,7 @@ func headerOf(t *testing.T, method, url, session string) http.Header {
 	request.Header.Set("Holt-Session", session)
 	res, err := http.DefaultClient.Do(request)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s %s failed: %v, want status 200", method, url, err)
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusOK {

@@ -162,7 +162,7 @@ func (w *lockWaiters) checkWaitsEnded() {
 func (w *lockWaiters) release(fault time.Time) {
 	w.t.Helper()
 	if err := w.holder.Close(w.t.Context()); err != nil {
-		w.t.Fatal(err)
+		w.t.Fatalf("closing the lock holder's session through the healthy member failed: %v, want it to succeed", err)
 	}
 	w.await(fault, "all waiters have their locks", func() bool { return len(w.acquired) == cap(w.acquired) })
 	for range cap(w.acquired) {

@@ -86,7 +86,7 @@ func TestTwoProcessesNeverShareADataDirectory(t *testing.T) {
 	second := bin.NewMember(t, "first")
 	second.Env["HOLT_DATA_DIR"] = first.Dir
 	if code := second.Start().Exit(endTime); code != exitStorage {
-		t.Errorf("the member exited with status %d, want %d", code, exitStorage)
+		t.Errorf("a second process on the data directory exited with status %d, want %d", code, exitStorage)
 	}
 	if !second.Log.Has(first.Dir, "what to do: stop the other process") {
 		t.Errorf("the message lacks the directory or the remedy:\n%s", second.Log)
@@ -196,7 +196,7 @@ func TestAMemberWithTheWrongPeerSecretCannotJoin(t *testing.T) {
 		m.Ready()
 	}
 	if _, err := inside[0].Client().Put(t.Context(), "/secret", []byte("of two"), client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write to the two members that share the secret failed: %v, want it to succeed", err)
 	}
 	outsider.Listening()
 	harness.Eventually(t, endTime, "a member logs the refusal", func() bool {

@@ -115,7 +115,7 @@ func TestAMemberRefusesToStartIfEverySnapshotIsDamaged(t *testing.T) {
 	}
 	before := fileSizes(t, m.Dir)
 	if code := m.Start().Exit(endTime); code != exitStorage {
-		t.Errorf("the member exited with status %d, want %d", code, exitStorage)
+		t.Errorf("with every snapshot damaged, the member exited with status %d, want %d", code, exitStorage)
 	}
 	if !m.Log.Has(filepath.Join(m.Dir, snapshotDir), "cannot be read", "what to do: ") || m.Log.Has("goroutine ") {
 		t.Errorf("the log should name the damage and a remedy, without a stack trace:\n%s", m.Log)

@@ -177,6 +177,7 @@ func TestARemovedPodCannotAddItselfByRegisteringItsAddresses(t *testing.T) {
 	p.waits(2, "is not a member")
 }
 
+// A pod whose raft.db is damaged exits with a failure, and advises deleting its Kubernetes PersistentVolumeClaim.
 func TestAPodWithADamagedVolumeAdvisesDeletingItsClaim(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

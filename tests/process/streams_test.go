@@ -98,7 +98,7 @@ func TestAStreamOpensWhereThereIsNoLeader(t *testing.T) {
 	}
 	others[0].Start().Ready()
 	if _, err := survivor.Client().Put(t.Context(), "/n/later", nil, client.Any()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("a write after the quorum returned failed: %v, want it to succeed", err)
 	}
 	f.Await(harness.SettleTime, "the first event after the election", hasEvent("NodeCreated", "/n/later"))
 	harness.Eventually(t, harness.SettleTime, "a new stream names the leader", func() bool {
@@ -133,7 +133,7 @@ func TestAStreamResumesOnAMemberThatInstalledASnapshot(t *testing.T) {
 	truth := readTruth(t, c, ch.end(), c.Zxid())
 	ch.verify(truth)
 	if opened := checkStream(t, truth, f, pathFilter(t, true, true, false, "/app")); opened < 2 {
-		t.Error("the stream was opened fewer than two times, want it to resume after the member's restart")
+		t.Errorf("the stream was opened %d times, want at least twice because it resumes after the member's restart", opened)
 	}
 }
 

@@ -57,7 +57,7 @@ func injectRoundFault(t *testing.T, c *harness.Cluster, round int, awaitWrites f
 		stopped := c.Leader()
 		stopped.Signal(syscall.SIGTERM)
 		if code := stopped.Exit(endTime); code != 0 {
-			t.Errorf("after SIGTERM, the member exited with status %d, want 0", code)
+			t.Errorf("in round %d, the leader exited with status %d after SIGTERM, want 0", round+1, code)
 		}
 		stopped.Start().Ready()
 	case 4:
