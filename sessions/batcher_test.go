@@ -105,7 +105,7 @@ func TestRequestsAreBatched(t *testing.T) {
 			wg.Go(func() {
 				leases, err := a.get(t.Context(), owners)
 				if err != nil {
-					t.Errorf("get() failed: %v", err)
+					t.Errorf("get() of %d sessions from %s = %v, want nil", len(owners), owners[0], err)
 					return
 				}
 				for i, l := range leases {
@@ -183,16 +183,16 @@ func TestRequestIsRetriedForCallersThatStillWait(t *testing.T) {
 				begin := time.Now()
 				leases, err := a.get(t.Context(), ownersFrom(5, 10))
 				if took := time.Since(begin); err != nil || !leases[9].Alive || took > 2*time.Second+batchGap {
-					t.Errorf("after %v, get() = %v, %v, want live leases within batchGap of the recovery", took, leases, err)
+					t.Errorf("after %v, get() = %v, %v, want live leases within %v", took, leases, err, 2*time.Second+batchGap)
 				}
 				if err := <-shortErr; err != command.ErrNoLeader {
 					t.Errorf("get() with a short deadline = %v, want ErrNoLeader", err)
 				}
 				if n := len(o.recorded()); n > 1+int(2*time.Second/batchGap)+1 {
-					t.Errorf("sent %d requests in two seconds, want at most one per batchGap", n)
+					t.Errorf("sent %d requests in two seconds, want at most one every %v", n, batchGap)
 				}
 				if got := o.recorded(); got[0].owners != 14 && got[1].owners != 14 || got[len(got)-1].owners != 10 {
-					t.Errorf("the first request had %d sessions and the last %d, want 14 in one of the first two and 10 in the last", got[0].owners, got[len(got)-1].owners)
+					t.Errorf("the first requests are %+v and the last had %d sessions, want 14 in one of the first two and 10 in the last", got[:min(2, len(got))], got[len(got)-1].owners)
 				}
 			})
 		})
@@ -217,7 +217,7 @@ func TestCallsBeyondMaxWaitingAreThrottled(t *testing.T) {
 			t.Errorf("get() beyond MaxWaiting = %v, want ErrThrottled", err)
 		}
 		if _, err := a.get(t.Context(), ownersFrom(1, MaxWaiting+1)); err != command.ErrThrottled {
-			t.Errorf("get() beyond MaxWaiting = %v, want ErrThrottled", err)
+			t.Errorf("get() of more than MaxWaiting sessions = %v, want ErrThrottled", err)
 		}
 		cancel()
 		wg.Wait()
@@ -231,7 +231,7 @@ func TestCallsBeyondMaxWaitingAreThrottled(t *testing.T) {
 		}
 		wg.Go(func() {
 			if _, err := a.get(t.Context(), ownersFrom(1, MaxWaiting/2)); err != nil {
-				t.Errorf("get() failed: %v", err)
+				t.Errorf("after the canceled calls, get() = %v, want nil because they have freed their capacity", err)
 			}
 		})
 		synctest.Wait()
@@ -254,7 +254,7 @@ func TestTouchesAreBatched(t *testing.T) {
 			a.touch(znode.Owner(i))
 		}
 		if _, err := a.get(t.Context(), ownersFrom(3*MaxTouches, 1)); err != nil {
-			t.Errorf("get() failed: %v", err)
+			t.Errorf("get() after more than MaxTouches touches = %v, want nil", err)
 		}
 		time.Sleep(5 * time.Second)
 		got := o.recorded()
@@ -321,7 +321,7 @@ func TestLeasesThatWereNotStarted(t *testing.T) {
 			t.Errorf("OnAsk() = %v, want ErrNoLeader", err)
 		}
 		if err := l.Close(); err != nil {
-			t.Errorf("Close() failed: %v", err)
+			t.Errorf("Close() before Start() = %v, want nil", err)
 		}
 		l.Start(nil) // Start does nothing after Close.
 	})
@@ -367,7 +367,7 @@ func TestGetWithinReturnsErrNoLeaderWhenItsTimeoutChannelCloses(t *testing.T) {
 		start, timeUp := time.Now(), make(chan struct{})
 		time.AfterFunc(time.Second, func() { close(timeUp) })
 		if _, err := b.getWithin(t.Context(), ownersFrom(1, 1), 0, timeUp); !errors.Is(err, command.ErrNoLeader) || time.Since(start) != time.Second {
-			t.Errorf("the call returned %v after %v, want ErrNoLeader after 1s", err, time.Since(start))
+			t.Errorf("getWithin() = %v after %v, want ErrNoLeader after 1s", err, time.Since(start))
 		}
 	})
 }

@@ -39,7 +39,7 @@ func BenchmarkTouch(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		at := i * 7919 % benchSessions
 		if err := t.touch(keys[at : at+1]); err != nil {
-			b.Fatal(err)
+			b.Fatalf("touch() of session %d = %v, want nil", at, err)
 		}
 	}
 }
@@ -55,10 +55,10 @@ func BenchmarkKeepaliveBatch(b *testing.B) {
 	for b.Loop() {
 		answer, err := f.members[0].leases.OnAsk(b.Context(), payload)
 		if err != nil {
-			b.Fatal(err)
+			b.Fatalf("OnAsk() with a full batch = %v, want nil", err)
 		}
 		if answers, err := decodeReplies(answer, kindRenew); err != nil || len(answers) != MaxBatch || answers[0].status != statusAlive {
-			b.Fatalf("decodeReplies() = %v, want MaxBatch replies that start with a live session", err)
+			b.Fatalf("decodeReplies() = %d replies that start with %+v, %v, want %d that start with a live session", len(answers), answers[:min(1, len(answers))], err, MaxBatch)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/MaxBatch, "ns/key")
@@ -80,7 +80,7 @@ func BenchmarkGather(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		c := &caller{leases: make([]command.Lease, 1), missing: 1, done: make(chan struct{})}
 		if err := a.add(c, keys[i%1000:i%1000+1], batchGap); err != nil {
-			b.Fatal(err)
+			b.Fatalf("add() = %v, want nil", err)
 		}
 		if i%1000 == 999 {
 			a.sendBatch(b.Context())

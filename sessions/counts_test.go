@@ -28,7 +28,7 @@ func TestLeasesAreCounted(t *testing.T) {
 		f.members[0].set(func(m *member) { m.latency = 2 * stallLimit })
 		f.mustKeepalive(0, 1)
 		if n := f.members[0].leases.Counts().Stalls; n != 1 {
-			t.Errorf("%d stalls, want 1", n)
+			t.Errorf("after a slow quorum check, the leader counted %d stalls, want 1", n)
 		}
 	})
 }

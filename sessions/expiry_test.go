@@ -34,7 +34,7 @@ func TestExpiryProposedByADeposedLeaderIsRejected(t *testing.T) {
 		time.Sleep(1900 * time.Millisecond)
 		f.mustKeepalive(2, 1)
 		if refused == nil || refused.Code != znode.StaleTerm {
-			t.Errorf("the proposal ended as %+v, want StaleTerm", refused)
+			t.Errorf("the deposed leader's expiry returned %+v, want StaleTerm", refused)
 		}
 		renewed := time.Now()
 		time.Sleep(4 * time.Second)
@@ -103,7 +103,7 @@ func TestKeepaliveWaitsForAProposedExpiry(t *testing.T) {
 				begin := time.Now()
 				l, err := f.keepalive(1, 1, 10*time.Second)
 				if err != nil || l.Alive != tt.wantAlive || !tt.wantAlive && l.Reason == 0 {
-					t.Errorf("Keepalive() = %+v, %v, want alive = %v", l, err, tt.wantAlive)
+					t.Errorf("Keepalive() = %+v, %v, want alive = %v, and a reason if the session has ended", l, err, tt.wantAlive)
 				}
 				if took := time.Since(begin); took > time.Second+retryPause+tick {
 					t.Errorf("Keepalive() took %v, want at most %v", took, time.Second+retryPause+tick)
@@ -167,10 +167,10 @@ func TestExpiryWithAnUnknownOutcomeBlocksKeepalives(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		if l, err := f.keepalive(1, 1, 5*time.Second); err != command.ErrNoLeader {
-			t.Errorf("Keepalive() = %+v, %v, want ErrNoLeader", l, err)
+			t.Errorf("after an expiry with an unknown outcome, Keepalive() = %+v, %v, want ErrNoLeader", l, err)
 		}
 		if n := f.members[0].counted().proposed; n < 5 || n > 15 {
-			t.Errorf("proposed %d times in 13 s, want 5 to 15", n)
+			t.Errorf("the expiry was proposed %d times in 13 s, want 5 to 15", n)
 		}
 		if _, err := f.apply(first); err != nil {
 			t.Fatal(err)
@@ -239,10 +239,10 @@ func TestManySessionsExpireTogether(t *testing.T) {
 		f.mustKeepalive(0, sessions)
 		time.Sleep(500 * time.Millisecond)
 		if n := len(f.ended()); n != sessions {
-			t.Errorf("%d of %d ended, %v after their timeout, want all of them", n, sessions, time.Since(begin)-2*time.Second)
+			t.Errorf("%d of %d sessions had ended %v after their timeout, want all of them", n, sessions, time.Since(begin)-2*time.Second)
 		}
 		if c := m.counted(); c.maxInFlight > MaxProposals || c.proposed != sessions || c.confirms > 1+1+sessions/refillThreshold {
-			t.Errorf("counts = %+v, want one proposal per session, at most MaxProposals in flight, and one confirmation per refill", c)
+			t.Errorf("counts = %+v, want %d proposals, at most %d in flight, and at most %d confirmations", c, sessions, MaxProposals, 1+1+sessions/refillThreshold)
 		}
 	})
 }
@@ -256,7 +256,7 @@ func TestLeaderRetriesReadingTheState(t *testing.T) {
 		f.lead(0)
 		f.open(1, 2*time.Second)
 		if _, err := f.keepalive(0, 1, 5*time.Second); err != command.ErrNoLeader {
-			t.Errorf("Keepalive() = %v, want ErrNoLeader", err)
+			t.Errorf("while the leader cannot read the state, Keepalive() = %v, want ErrNoLeader", err)
 		}
 		f.members[0].set(func(m *member) { m.stateErr = nil })
 		begin := time.Now()

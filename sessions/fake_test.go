@@ -105,7 +105,7 @@ func clusterWithLeader(tb testing.TB, members int) *fake {
 func (f *fake) close() {
 	for _, m := range f.members {
 		if err := m.leases.Close(); err != nil {
-			f.Errorf("Close() failed: %v", err)
+			f.Errorf("Close() on member %s = %v, want nil", m.name, err)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func (m *member) AskLeader(ctx context.Context, payload []byte) ([]byte, error) 
 	to.stallPoint("ask")
 	q, err := decodeRequest(payload)
 	if err != nil {
-		m.Errorf("decodeRequest() failed: %v", err)
+		m.Errorf("decodeRequest() of a request from member %s = %v, want nil", m.name, err)
 	}
 	m.fake.mu.Lock()
 	m.fake.requests = append(m.fake.requests, leaderRequest{time.Now(), m, q.kind, len(q.keys) + len(q.owners)})
@@ -362,7 +362,7 @@ func (f *fake) mustKeepalive(m, i int) command.Lease {
 	f.Helper()
 	l, err := f.keepalive(m, i, time.Minute)
 	if err != nil || !l.Alive {
-		f.Fatalf("Keepalive(session %d) = %+v, %v, want a live session", i, l, err)
+		f.Fatalf("Keepalive(session %d) on member %d = %+v, %v, want a live session", i, m, l, err)
 	}
 	return l
 }

@@ -71,9 +71,9 @@ func TestLeaderWithoutAQuorumNeitherRenewsNorExpires(t *testing.T) {
 		name    string
 		confirm func(ctx context.Context) error
 	}{
-		{"it hangs", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }},
-		{"it fails", func(context.Context) error { return command.ErrNoLeader }},
-		{"it is slow to fail", func(ctx context.Context) error { sleep(ctx, time.Second); return command.ErrNoLeader }},
+		{"the quorum check hangs", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }},
+		{"the quorum check fails at once", func(context.Context) error { return command.ErrNoLeader }},
+		{"the quorum check fails after a second", func(ctx context.Context) error { sleep(ctx, time.Second); return command.ErrNoLeader }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestLeaderWithoutAQuorumNeitherRenewsNorExpires(t *testing.T) {
 					}
 				}
 				if !f.isAlive(1) || !f.isAlive(2) {
-					t.Fatal("a session expired while there was no quorum")
+					t.Fatalf("without a quorum, session 1 is alive = %t and session 2 is alive = %t, want both alive", f.isAlive(1), f.isAlive(2))
 				}
 				f.members[0].set(func(m *member) { m.confirm = nil })
 				healed := time.Now()

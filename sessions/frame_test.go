@@ -30,10 +30,10 @@ func TestFramesAreFixed(t *testing.T) {
 		got  []byte
 		want []byte
 	}{
-		{"renew", appendKeys(nil, kindRenew, []znode.SessionKey{k}), append([]byte{1, 1, 1}, k[:]...)},
-		{"touch", appendKeys(nil, kindTouch, []znode.SessionKey{k}), append([]byte{1, 2, 1}, k[:]...)},
-		{"lookup", appendOwners(nil, []znode.Owner{5, 300}), []byte{1, 3, 2, 5, 0xac, 2}},
-		{"answers", appendReplies(nil, kindRenew, sampleReplies()), []byte{1, 1, 4, 1, 0xac, 2, 0x90, 0x4e, 0x8f, 0x4e, 2, 2, 3, 2, 0, 0, 3}},
+		{"a renew request", appendKeys(nil, kindRenew, []znode.SessionKey{k}), append([]byte{1, 1, 1}, k[:]...)},
+		{"a touch request", appendKeys(nil, kindTouch, []znode.SessionKey{k}), append([]byte{1, 2, 1}, k[:]...)},
+		{"a lookup request", appendOwners(nil, []znode.Owner{5, 300}), []byte{1, 3, 2, 5, 0xac, 2}},
+		{"a list of lease replies", appendReplies(nil, kindRenew, sampleReplies()), []byte{1, 1, 4, 1, 0xac, 2, 0x90, 0x4e, 0x8f, 0x4e, 2, 2, 3, 2, 0, 0, 3}},
 	} {
 		if !bytes.Equal(tt.got, tt.want) {
 			t.Errorf("%s is written as %x, want %x", tt.name, tt.got, tt.want)
@@ -58,7 +58,7 @@ func TestFramesRoundTrip(t *testing.T) {
 		t.Errorf("decodeRequest() = %v, want the original lookup", err)
 	}
 	if got, err := decodeReplies(appendReplies(nil, kindLookup, sampleReplies()), kindLookup); err != nil || !reflect.DeepEqual(got, sampleReplies()) {
-		t.Errorf("decodeReplies() = %+v, %v, want the original replies", got, err)
+		t.Errorf("decodeReplies() = %+v, %v, want %+v", got, err, sampleReplies())
 	}
 }
 
@@ -70,10 +70,10 @@ func TestMalformedFramesAreRefused(t *testing.T) {
 	refused := func(what string, b []byte) {
 		t.Helper()
 		if _, err := decodeRequest(b); !errors.Is(err, errMalformedFrame) {
-			t.Errorf("%s: decodeRequest() = %v, want errMalformedFrame", what, err)
+			t.Errorf("%s: decodeRequest(%x) = %v, want errMalformedFrame", what, b, err)
 		}
 		if _, err := decodeReplies(b, kindRenew); !errors.Is(err, errMalformedFrame) {
-			t.Errorf("%s: decodeReplies() = %v, want errMalformedFrame", what, err)
+			t.Errorf("%s: decodeReplies(%x) = %v, want errMalformedFrame", what, b, err)
 		}
 	}
 	for n := range request {
@@ -144,7 +144,7 @@ func FuzzDecodeReplies(f *testing.F) {
 			replies, err := decodeReplies(b, kind)
 			if err != nil {
 				if !errors.Is(err, errMalformedFrame) {
-					t.Fatalf("decodeReplies() = %v, want errMalformedFrame", err)
+					t.Fatalf("decodeReplies() for kind %d = %v, want errMalformedFrame", kind, err)
 				}
 				continue
 			}

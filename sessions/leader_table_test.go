@@ -69,7 +69,7 @@ func TestTableAgreesWithNaive(t *testing.T) {
 			}
 		}
 		if len(table.leases) != len(model)+len(taken) || len(table.checks) > 2*len(model)+2*maxStale {
-			t.Fatalf("seed %d: %d leases and %d checks of %d sessions, want one lease per session and a bounded number of stale checks", seed, len(table.leases), len(table.checks), len(model))
+			t.Fatalf("seed %d: the table has %d leases and %d checks, want %d and at most %d", seed, len(table.leases), len(table.checks), len(model)+len(taken), 2*len(model)+2*maxStale)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func takeAll(t *testing.T, table *leaseTable, model naive, taken map[znode.Owner
 		for _, l := range batch {
 			o := l.session.Owner
 			if d, held := model[o]; !held || d > now {
-				t.Fatalf("takeOverdue() returned %s at %v, but its deadline in the model is %v", o, now, d)
+				t.Fatalf("takeOverdue() returned %s at %v, want only overdue sessions (in the model = %t, with the deadline %v)", o, now, held, d)
 			}
 			delete(model, o)
 			taken[o] = l

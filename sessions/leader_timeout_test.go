@@ -23,7 +23,7 @@ func TestLeaseFollowsAChangedTimeout(t *testing.T) {
 		t.Helper()
 		early, _ := table.due(want-time.Millisecond, maxSteps)
 		if due, _ := table.due(want, maxSteps); early || !due {
-			t.Errorf("%s: the deadline is %s, want %s", what, table.deadline(table.leases[k]), want)
+			t.Errorf("%s: the lease is due just before %s = %t and at that time = %t, want false and true (its deadline is %s)", what, want, early, due, table.deadline(table.leases[k]))
 		}
 	}
 

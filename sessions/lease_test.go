@@ -17,7 +17,7 @@ var timeouts = []time.Duration{
 func within(t testing.TB, what string, at, from time.Time, least, most time.Duration) {
 	t.Helper()
 	if at.IsZero() {
-		t.Errorf("%s has not happened after %v", what, time.Since(from))
+		t.Errorf("%s has not happened after %v, want it after %v to %v", what, time.Since(from), least, most)
 	} else if d := at.Sub(from); d < least || d > most {
 		t.Errorf("%s happened after %v, want %v to %v", what, d, least, most)
 	}
@@ -45,7 +45,7 @@ func TestSessionExpiresOneTimeoutAfterItsLastActivity(t *testing.T) {
 			within(t, "the expiry of a session that was renewed", f.endOf(2), renewed, timeout, timeout+time.Second)
 			within(t, "the expiry of a session that wrote", f.endOf(3), renewed, timeout, timeout+time.Second)
 			if l, err := f.keepalive(2, 1, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
-				t.Errorf("Keepalive() after the expiry = %+v, %v, want an expired session", l, err)
+				t.Errorf("with the timeout %v, Keepalive() after the expiry = %+v, %v, want an expired session", timeout, l, err)
 			}
 		})
 	}
@@ -80,7 +80,7 @@ func TestLookupDoesNotRenew(t *testing.T) {
 		look := func(o znode.Owner) command.Lease {
 			leases, err := f.members[2].leases.Lookup(t.Context(), []znode.Owner{o})
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("Lookup(%s) = %v, want nil", o, err)
 			}
 			return leases[0]
 		}
@@ -122,7 +122,7 @@ func TestKeepaliveReportsTheStatusOfEachSession(t *testing.T) {
 		time.Sleep(time.Second)
 		got, err := f.members[1].leases.Keepalive(t.Context(), []znode.SessionKey{key(9), key(2), key(1), key(0), key(0)})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Keepalive() of unknown, ended and live sessions = %v, want nil", err)
 		}
 		alive := command.Lease{Owner: owners[0], Alive: true, Timeout: 10_000, ExpiresIn: 10_000}
 		for i, want := range []command.Lease{

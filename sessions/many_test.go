@@ -50,7 +50,7 @@ func (c *sessionLoad) renew(m int, sessions []int) {
 	begin := time.Now()
 	leases, err := c.members[m].leases.Keepalive(c.Context(), keys)
 	if err != nil {
-		c.Errorf("Keepalive() failed: %v", err)
+		c.Errorf("Keepalive() of %d sessions on member %d = %v, want nil", len(keys), m, err)
 		return
 	}
 	c.mu.Lock()
@@ -94,7 +94,8 @@ func TestHundredThousandSessions(t *testing.T) {
 				t.Fatalf("session %d ended although its client kept renewing it", i)
 			case c.silent[i].IsZero():
 			case at.Sub(c.from[i]) < c.timeout[i] || at.Sub(c.to[i]) > c.timeout[i]+time.Second:
-				t.Fatalf("session %d of %v ended %v after its renewal, want within a second after its timeout", i, c.timeout[i], at.Sub(c.from[i]))
+				t.Fatalf("session %d with the timeout %v ended = %t, %v after its renewal was sent and %v after it was acknowledged, want it to end within a second after its timeout",
+					i, c.timeout[i], !at.IsZero(), at.Sub(c.from[i]), at.Sub(c.to[i]))
 			}
 		}
 		f.checkRequests(begin)
@@ -114,11 +115,11 @@ func (f *fake) checkRequests(since time.Time) {
 	last, keys := make(map[*member]time.Time), 0
 	for _, a := range f.requests {
 		if a.keys > MaxBatch {
-			f.Errorf("a request had %d sessions, want at most MaxBatch", a.keys)
+			f.Errorf("a request from member %s had %d sessions, want at most %d", a.from.name, a.keys, MaxBatch)
 		}
 		// Requests are recorded on arrival, and all have the same latency.
 		if gap := a.at.Sub(last[a.from]); gap < batchGap {
-			f.Errorf("two requests were %v apart, want at least batchGap", gap)
+			f.Errorf("two requests from member %s were %v apart, want at least %v", a.from.name, gap, batchGap)
 		}
 		last[a.from] = a.at
 		keys += a.keys

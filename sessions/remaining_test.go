@@ -49,7 +49,7 @@ func TestRemainingTimeExcludesLaterBatches(t *testing.T) {
 		}
 		leases, err := f.members[1].leases.Keepalive(t.Context(), keys)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Keepalive() of MaxBatch+1 sessions = %v, want nil", err)
 		}
 		if want := int64(10_000 - 4*900); leases[0].ExpiresIn != want {
 			t.Errorf("after two round trips the first lease has %d ms, want %d", leases[0].ExpiresIn, want)

@@ -65,7 +65,7 @@ func (c *chaos) wait(most time.Duration) bool {
 }
 
 func (c *chaos) fail(i int, format string, args ...any) {
-	c.Errorf("seed %d, session %d of %v: %s", c.seed, i, c.models[i].timeout, fmt.Sprintf(format, args...))
+	c.Errorf("seed %d, session %d with the timeout %v: %s", c.seed, i, c.models[i].timeout, fmt.Sprintf(format, args...))
 }
 
 // ack checks and records an acknowledged renewal, given its start and the remaining time that it reported.
@@ -93,7 +93,7 @@ func (c *chaos) ack(i int, begin time.Time, left time.Duration) {
 // checkEnd checks that the session did not end too early.
 func (c *chaos) checkEnd(i int, end time.Time) {
 	if w := &c.models[i]; !w.closed && end.Sub(w.acked) < w.timeout {
-		c.fail(i, "the session ended only %v after an acknowledged renewal", end.Sub(w.acked))
+		c.fail(i, "the session ended only %v after an acknowledged renewal, want at least its timeout", end.Sub(w.acked))
 	}
 }
 
@@ -111,7 +111,7 @@ func (c *chaos) check(healthySince time.Time) {
 		case !end.IsZero():
 			c.checkEnd(i, end)
 		case !healthySince.IsZero() && c.quiet[i] && late > time.Second:
-			c.fail(i, "the session is still alive after %v of silence", time.Since(w.tried))
+			c.fail(i, "the session is still alive after %v of silence in a healthy cluster, want it to have expired", time.Since(w.tried))
 			w.tried = time.Now() // Report it only once.
 		}
 		c.mu.Unlock()

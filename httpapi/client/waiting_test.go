@@ -156,7 +156,7 @@ func (r *waitRig) expect(done <-chan error, limit time.Duration, want error) {
 			r.t.Errorf("the call returned %v, want %v", err, want)
 		}
 	case <-time.After(limit):
-		r.t.Errorf("the call did not return within %v", limit)
+		r.t.Errorf("the call did not return within %v, want it to return %v", limit, want)
 	}
 }
 
@@ -297,12 +297,12 @@ func TestWaitersLeaveAnIsolatedMemberOnlyForAReadyOne(t *testing.T) {
 		b.isolated.Store(true)
 		time.Sleep(12 * time.Second)
 		if synctest.Wait(); a.waiting.Load() != 1 || b.waiting.Load() != 0 {
-			r.t.Errorf("with no member ready, %d wait at a and %d at b, want 1 and 0", a.waiting.Load(), b.waiting.Load())
+			r.t.Errorf("with no member ready, %d calls wait at member a and %d at b, want 1 and 0", a.waiting.Load(), b.waiting.Load())
 		}
 		b.isolated.Store(false)
 		time.Sleep(client.DefaultSilenceTimeout / 2)
 		if synctest.Wait(); a.waiting.Load() != 0 || b.waiting.Load() != 1 {
-			r.t.Errorf("with b ready, %d wait at a and %d at b, want 0 and 1", a.waiting.Load(), b.waiting.Load())
+			r.t.Errorf("with b ready, %d calls wait at member a and %d at b, want 0 and 1", a.waiting.Load(), b.waiting.Load())
 		}
 		r.release()
 		r.expect(done, time.Millisecond, nil)
@@ -430,7 +430,7 @@ func TestBarrierWaitOutlastsALongOutage(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		cluster.members["a"].down.Store(false)
 		if err := barrier.Lift(t.Context()); err != nil {
-			t.Fatal(err)
+			t.Fatalf("after the outage, Lift() = %v, want nil", err)
 		}
 		if err := <-waited; err != nil {
 			t.Errorf("Wait() = %v, want success", err)

@@ -170,7 +170,7 @@ func TestWatchWithData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) {
 			if r.URL.RawQuery != "events=data&include=data&path=%2Fa&path=%2Fb&recursive=true" {
-				t.Errorf("the query is %s, want events, include, both paths and recursive", r.URL.RawQuery)
+				t.Errorf("the query is %s, want events=data, include=data, the paths /a and /b, and recursive=true", r.URL.RawQuery)
 			}
 			return streamOf(r, "event: state\ndata: {\"path\":\"/a\",\"stat\":{\"version\":3},\"data\":\"\",\"encoding\":\"utf8\"}\n\n", open(3), "id: 4\n"+
 				`data: {"zxid":4,"events":[{"type":"NodeCreated","path":"/a/x","data":"/w==","encoding":"base64","version":2},`+
@@ -184,7 +184,7 @@ func TestWatchWithData(t *testing.T) {
 			}
 		}
 		if s := got[0]; s.Znode.Stat.Version != 3 || s.Data == nil || len(s.Data) != 0 {
-			t.Errorf("the state is %+v, want version 3 with empty, non-nil data", s)
+			t.Errorf("the state is %+v with the znode %+v and nil data = %t, want version 3 with empty, non-nil data", s, s.Znode, s.Data == nil)
 		}
 		want := []client.Event{{Type: "NodeCreated", Path: "/a/x", Data: []byte{0xff}, Version: 2},
 			{Type: "NodeDataChanged", Path: "/a/y", Superseded: true}, {Type: "NodeDeleted", Path: "/a/z", Cause: "session_expired"}}

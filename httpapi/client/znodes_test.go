@@ -41,7 +41,7 @@ func TestOnlyCallsThatReadStatHeadersReceiveThem(t *testing.T) {
 				t.Errorf("the stats from Put, GetJSON and Get are %+v, %+v and %+v, want equal ones at version 1", written.Stat, inBody.Stat, inHeaders.Stat)
 			}
 			if want := []bool{older, older, older, older, true}; !slices.Equal(withStat, want) {
-				t.Errorf("responses with stat headers: %v, want %v", withStat, want)
+				t.Errorf("the responses to Create, Put, GetData, GetJSON and Get have stat headers: %v, want %v", withStat, want)
 			}
 			if _, _, err := c.GetData(ctx, "/missing", client.Local); !errors.Is(err, client.NoNode) {
 				t.Errorf("GetData() of a missing znode = %v, want no_node", err)

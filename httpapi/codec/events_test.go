@@ -46,7 +46,7 @@ func TestBlocksAreOneLineOfJSON(t *testing.T) {
 			t.Fatalf("case %d: decoded %+v, want zxid 1, the original path and the cause session_expired", i, got)
 		}
 		if utf8.ValidString(data.String()) && (e.Encoding != "utf8" || e.Data != data.String()) {
-			t.Errorf("case %d: the data %q was decoded as %q, want it unchanged in utf8", i, data.String(), e.Data)
+			t.Errorf("case %d: the data %q was decoded as %q in %s, want it unchanged in utf8", i, data.String(), e.Data, e.Encoding)
 		}
 		var state struct{ Path, Data, Encoding string }
 		decodeBlock(t, AppendState(nil, n, true), "event data", &state)
@@ -69,7 +69,7 @@ func decodeBlock(t *testing.T, b []byte, fields string, v any) {
 		names = append(names, name)
 		if name == "data" {
 			if err := json.Unmarshal([]byte(value), v); err != nil {
-				t.Fatalf("decoding the data field: %v: %q", err, value)
+				t.Fatalf("decoding the data field %q failed: %v, want valid JSON", value, err)
 			}
 		}
 	}

@@ -32,7 +32,7 @@ func TestOpResultsMatchTheWireType(t *testing.T) {
 	m.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(znode.SessionKey{1}, 10_000)}})
 	first, again := m.Apply(txn), m.Apply(txn)
 	if first.Code != znode.OK || first.Replayed || !again.Replayed {
-		t.Fatalf("the transaction returned %s and its repeat has Replayed = %v, want ok and true", first.Code, again.Replayed)
+		t.Fatalf("the transaction returned %s with Replayed = %t, and its repeat has Replayed = %t, want ok, false and true", first.Code, first.Replayed, again.Replayed)
 	}
 	seenOps := make(map[string]bool)
 	for i := range txn.Ops {
@@ -44,7 +44,7 @@ func TestOpResultsMatchTheWireType(t *testing.T) {
 		d.DisallowUnknownFields()
 		var got wire.TxnResult
 		if err := d.Decode(&got); err != nil {
-			t.Fatalf("decoding %s: %v", b, err)
+			t.Fatalf("decoding %s failed: %v, want a valid wire.TxnResult", b, err)
 		}
 		seenOps[got.Op] = true
 		if want := fields[got.Op]; outerKeys(t, b) != want {
@@ -55,7 +55,7 @@ func TestOpResultsMatchTheWireType(t *testing.T) {
 		}
 	}
 	if len(seenOps) != len(fields) {
-		t.Errorf("want results for %d kinds of op, got %d", len(fields), len(seenOps))
+		t.Errorf("the results cover the ops %v, want %d kinds of op", seenOps, len(fields))
 	}
 	for i, want := range map[int]string{
 		2:  `"data":"/w==","encoding":"base64"`,

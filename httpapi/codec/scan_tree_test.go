@@ -53,6 +53,6 @@ func FuzzTreeLine(f *testing.F) {
 func TestScanTreeLineAcceptsAnExportedLine(t *testing.T) {
 	var line wire.TreeLine
 	if !ScanTreeLine(treeLineOf(10), &line) || line.Path != "/big/d0001/n-0000000042" || *line.Data != "xxxxxxxxxx" || (*line.ACL)[0] != (wire.ACLEntry{Scheme: "world", ID: "anyone", Perms: "cdrwa"}) {
-		t.Errorf("ScanTreeLine() parsed %+v, want the line's path, data and ACL", line)
+		t.Errorf("ScanTreeLine() declined the line or parsed %+v, want the path, data and ACL of %s", line, treeLineOf(10))
 	}
 }

@@ -64,14 +64,14 @@ func TestRequestsAreCountedByRouteAndNeverByPath(t *testing.T) {
 		`holt_http_requests_in_flight 1`, // the scrape itself
 	} {
 		if !slices.Contains(got, want) {
-			t.Errorf("the metrics lack the line %s", want)
+			t.Errorf("the metrics lack the line %s:\n%s", want, strings.Join(got, "\n"))
 		}
 	}
 	if strings.Contains(strings.Join(got, "\n"), `route="/v1/txn"`) {
-		t.Error("a route that was never used has series")
+		t.Error("the unused route /v1/txn has a series, want none")
 	}
 	if all := strings.Join(got, "\n"); strings.Contains(strings.ToLower(all), "secret") {
-		t.Error("a label contains a client's path or unknown method")
+		t.Errorf("the metrics contain \"secret\", want no client's path or unknown method in a label:\n%s", all)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestTheLatencyExcludesTheWaitOfALongPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := scrape(t, "GET /v1/znodes/none?wait=10s")
 		if want := `holt_http_request_duration_seconds_sum{method="GET",route="/v1/znodes/*"} 0`; !slices.Contains(got, want) {
-			t.Errorf("the metrics lack the line %s", want)
+			t.Errorf("the metrics lack the line %s:\n%s", want, strings.Join(got, "\n"))
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestAbandonedRequestIsNoServerError(t *testing.T) {
 		promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(scraped, httptest.NewRequest(http.MethodGet, "/", nil))
 		for _, want := range []string{`sync",status="499"} 1`, `sync",status="503"} 1`, `znodes/*",status="499"} 1`, `znodes/*",status="504"} 1`} {
 			if !strings.Contains(scraped.Body.String(), want) {
-				t.Errorf("the metrics lack %s", want)
+				t.Errorf("the metrics lack %s:\n%s", want, scraped.Body)
 			}
 		}
 	})

@@ -32,6 +32,6 @@ func TestTotalsCoverOnlyTheRequestsOfApplications(t *testing.T) {
 		}
 	}
 	if got := m.Totals(); got.Requests != 8 || got.Errors != 4 || got.Buckets[1] != 4 || got.Buckets[10] != 8 {
-		t.Errorf("Totals() = %+v, want 8 requests, of which 4 failed and 4 took at most a second", got)
+		t.Errorf("Totals() = %+v, want 8 requests and 4 errors, with 4 requests in Buckets[1] (at most a second) and 8 in Buckets[10]", got)
 	}
 }

@@ -49,7 +49,7 @@ func parse(t *testing.T, text string) (records []audit.Record) {
 	for line := range strings.Lines(text) {
 		var r audit.Record
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
-			t.Fatalf("invalid line %q: %v", line, err)
+			t.Fatalf("decoding the line %q failed: %v, want a JSON record", line, err)
 		}
 		records = append(records, r)
 	}
@@ -79,7 +79,8 @@ func TestStuckDestinationDropsLinesWithoutBlocking(t *testing.T) {
 		log.Close()
 		got := parse(t, d.text.String())
 		if len(got) != 18 || got[16].Op != "gap" || got[16].Dropped != 6 || got[17].Op != "last" || log.Written() != 17 {
-			t.Errorf("got %d lines, of which %d count as written; want 16 lines, a gap of 6 and the last line", len(got), log.Written())
+			t.Errorf("the log has %d lines, %d count as written, and it ends with %q; want 18 and 17, ending with a gap of 6 and the op \"last\"",
+				len(got), log.Written(), d.text.String()[max(0, d.text.Len()-300):])
 		}
 	})
 }
@@ -104,7 +105,7 @@ func TestFullDestinationRecoversAndReportsTheGap(t *testing.T) {
 		d.mu.Unlock()
 		log.Close()
 		if got := parse(t, rest); len(fragment) != 10 || len(got) != 1 || got[0].Dropped != 3 || log.Dropped() != 3 || log.Written() != 0 {
-			t.Errorf("dropped %d lines and wrote %q, want a fragment and a gap of 3", log.Dropped(), d.text.String())
+			t.Errorf("Dropped() = %d and Written() = %d with the output %q, want 3 and 0 with a 10-byte fragment and a gap of 3", log.Dropped(), log.Written(), d.text.String())
 		}
 		if n := strings.Count(warnings.String(), "no space left"); n != 1 {
 			t.Errorf("logged %d warnings, want 1:\n%s", n, &warnings)
@@ -180,7 +181,7 @@ func TestFileFollowsRotation(t *testing.T) {
 			rotated := c.rotate(path)
 			_, after := f.Write([]byte("new\n"))
 			if err := errors.Join(before, rotated, after, f.Close()); err != nil {
-				t.Fatal(err)
+				t.Fatalf("writing, rotating, writing again and closing failed: %v, want no error", err)
 			}
 			current, _ := os.ReadFile(path)
 			old, _ := os.ReadFile(path + ".1")
@@ -197,7 +198,7 @@ func TestFileTerminatesALineThatACrashCutShort(t *testing.T) {
 	for range 2 {
 		f, err := audit.OpenFile(path, discard)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("OpenFile() after a crash = %v, want nil", err)
 		}
 		f.Write([]byte("new\n"))
 		f.Close()

@@ -62,7 +62,7 @@ func wantRoundTrip(t *testing.T, m *znode.Machine) {
 		apply(t, copied, options+string(text))
 		sameData := slices.EqualFunc(entriesOf(copied), entriesOf(m), func(a, b Entry) bool { return a.Data == b.Data })
 		if !sameData || readJSON(copied) != readJSON(m) {
-			t.Fatalf("the export %s%q gives %+v, want %+v", options, text, entriesOf(copied), entriesOf(m))
+			t.Fatalf("importing the export %s%q gives %+v, want %+v", options, text, entriesOf(copied), entriesOf(m))
 		}
 	}
 }

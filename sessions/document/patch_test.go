@@ -44,7 +44,7 @@ func wantEquivalentPatch(t *testing.T, m *znode.Machine, source string) {
 	json.Unmarshal(encoded, &base)
 	patch, err := planPatch(t, m, base, source)
 	if err != nil {
-		t.Fatalf("the patch from %s to %s fails: %v", base, source, err)
+		t.Fatalf("the patch from %s to %s failed: %v, want it to succeed", base, source, err)
 	}
 	after := func(plan *Plan) string {
 		copied := znode.FromState(m.State())
@@ -216,7 +216,7 @@ func TestTwoPatchesMergeOrConflict(t *testing.T) {
 		firstPlan, err := plan(first)
 		early, earlyErr := plan(second)
 		if err != nil || earlyErr != nil {
-			t.Fatalf("the patches from %s to %s and %s fail alone: %v, %v", text(base), text(first), text(second), err, earlyErr)
+			t.Fatalf("the patches from %s to %s and %s returned %v and %v, want each to succeed alone", text(base), text(first), text(second), err, earlyErr)
 		}
 		commit(m, firstPlan, guards)
 		// In half of the cases, the requests overlap. The second is then planned again only if its transaction fails.
@@ -232,8 +232,8 @@ func TestTwoPatchesMergeOrConflict(t *testing.T) {
 			conflicts++
 			want = first
 		} else if merges++; err != nil || !mergeable {
-			t.Fatalf("from %s, the patch to %s after that to %s gives %s (%v, overlapping: %t), want a conflict",
-				text(base), text(second), text(first), readJSON(m), err, overlaps)
+			t.Fatalf("from %s, the patch to %s after that to %s gives %s (%v, overlapping: %t, mergeable: %t), want a conflict or, if mergeable, a merge",
+				text(base), text(second), text(first), readJSON(m), err, overlaps, mergeable)
 		}
 		if len(base) > 0 {
 			want.(map[string]any)["kept"] = 1

@@ -77,7 +77,7 @@ func mustPlan(t *testing.T, m *znode.Machine, source string) *Plan {
 	t.Helper()
 	plan, err := planFor(m, source)
 	if err != nil {
-		t.Fatalf("planning %q: %v", source, err)
+		t.Fatalf("planning %q failed: %v, want it to succeed", source, err)
 	}
 	return plan
 }
@@ -98,7 +98,8 @@ func apply(t *testing.T, m *znode.Machine, source string) {
 		return s.New == "" && plan.source.Contains(s.Path) && plan.live[plan.source.index[s.Path]].Children > 0
 	})
 	if r.Code != znode.OK || len(again.Steps)+len(again.Raises) > 0 || again.Tag() != plan.TagAfter(r.Zxid) {
-		t.Fatalf("applying %q returned %v, and a second plan has the steps %+v and the tag %s, want ok, no steps and the tag %s", source, r.Code, again.Steps, again.Tag(), plan.TagAfter(r.Zxid))
+		t.Fatalf("applying %q returned %v, and a second plan has the steps %+v, the raises %+v and the tag %s, want ok, no steps or raises, and the tag %s",
+			source, r.Code, again.Steps, again.Raises, again.Tag(), plan.TagAfter(r.Zxid))
 	}
 }
 

@@ -71,7 +71,7 @@ func TestAPlanWarnsIfADocumentMayNotReadBackAsIntended(t *testing.T) {
 		got := warningsOf(mustPlan(t, m, tt.source))
 		all := strings.Join(got, "\n")
 		if len(got) != min(len(tt.want), 1) || !regexp.MustCompile(tt.want).MatchString(all) || strings.Contains(all, "77") {
-			t.Errorf("%q after %q has the warnings %q, want %q and no value", tt.source, tt.before, got, tt.want)
+			t.Errorf("%q after %q has the warnings %q, want one that matches %q (none if that is empty) and does not quote 77", tt.source, tt.before, got, tt.want)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestRatesFollowRecentActivity(t *testing.T) {
 		}
 		time.Sleep(idleClientTime)
 		if all := table.Clients(); len(all) != 0 {
-			t.Errorf("an idle client is still reported: %+v", all)
+			t.Errorf("after idleClientTime, Clients() = %+v, want none", all)
 		}
 	})
 }
@@ -47,7 +47,7 @@ func TestOnlyIdleClientsAreForgotten(t *testing.T) {
 		c.Close()
 	}
 	if n := len(table.Clients()); n > 2*maxIdleClients+1 || usageOf(table, ClientID{User: "holder"}).Held[Streams] != 1 {
-		t.Errorf("%d clients are remembered, want at most %d, including the one that holds a stream", n, 2*maxIdleClients+1)
+		t.Errorf("%d clients are remembered and the holder has %d streams, want at most %d and 1", n, usageOf(table, ClientID{User: "holder"}).Held[Streams], 2*maxIdleClients+1)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestWarningsAreRateLimited(t *testing.T) {
 		}
 		const line = `msg="client throttled" client="hog\nforged" pool=streams held=5 limit=5 rejections=`
 		if strings.Count(log.String(), line) != 3 || strings.Count(log.String(), "\n") != 3 {
-			t.Errorf("want exactly 3 throttling warnings in 25 seconds, got:\n%s", &log)
+			t.Errorf("25 seconds of throttling logged:\n%swant exactly 3 lines, each with %s", &log, line)
 		}
 		time.Sleep(warningPeriod)
 		log.Reset()
@@ -90,7 +90,7 @@ func TestAdmissionAllocatesNothing(t *testing.T) {
 		table.Open(&c, address(1), time.Now())
 		write, err := c.BeginWrite(t.Context(), 1, false)
 		if err != nil || c.Acquire(Requests, 1) != nil {
-			t.Fatal("the request was rejected")
+			t.Fatalf("BeginWrite() or the following Acquire() was rejected (BeginWrite() = %v), want both admitted", err)
 		}
 		write.Finish()
 		c.Count(0, 256)

@@ -67,7 +67,7 @@ func TestANewConnectionReplacesAnIdleOneOfTheHeaviestClient(t *testing.T) {
 		time.Sleep(time.Minute)
 		leaked[1].Idle(time.Now())
 		if c := connect(table, address(1)); c.OnProbation() {
-			t.Error("the new connection is on probation")
+			t.Error("the new connection is on probation, want it admitted in place of an idle one")
 		}
 		if isClosed(modest) || isClosed(leaked[0]) || isClosed(leaked[1]) || !isClosed(leaked[2]) {
 			t.Errorf("closed: other client's = %t, busy = %t, recently used = %t, long idle = %t; want only the last", isClosed(modest), isClosed(leaked[0]), isClosed(leaked[1]), isClosed(leaked[2]))
@@ -94,10 +94,10 @@ func TestTheFirstRequestDecidesAboutAConnectionOnProbation(t *testing.T) {
 	var same Claim
 	table.Open(&same, proxy, time.Now())
 	if err := c.Assign(&same); !isFull(err, Connections) || !c.OnProbation() {
-		t.Errorf("Assign() to the heaviest client = %v, want a full pool and continued probation", err)
+		t.Errorf("Assign() to the heaviest client = %v with OnProbation() = %t, want a full pool and true", err, c.OnProbation())
 	}
 	if err := c.Assign(open(table, "newcomer")); err != nil || c.OnProbation() {
-		t.Errorf("Assign() to a new client behind the same proxy = %v, want success and no probation", err)
+		t.Errorf("Assign() to a new client behind the same proxy = %v with OnProbation() = %t, want nil and false", err, c.OnProbation())
 	}
 }
 
@@ -140,7 +140,8 @@ func TestConnectionsNeverExceedTheConfiguredTotal(t *testing.T) {
 			c.Close()
 		}
 		if open != total || table.InUse(Connections) != 0 || table.probation.conns.Len() != 0 {
-			t.Errorf("busy=%t: %d connections were open, and %d are counted after Close, want %d and 0", busy, open, table.InUse(Connections), total)
+			t.Errorf("busy=%t: %d connections were open, and after Close %d are counted and %d are on probation, want %d, 0 and 0",
+				busy, open, table.InUse(Connections), table.probation.conns.Len(), total)
 		}
 	}
 }
@@ -161,7 +162,7 @@ func TestFailedAcceptIsListedAsATemporaryFailure(t *testing.T) {
 			table := &Table{log: tasks.Logger(slog.DiscardHandler)}
 			table.Listen(failingListener{err: err}).Accept()
 			if got := tasks.Failures(); len(got) != want {
-				t.Errorf("after %q, Failures() = %v, want %d", err, got, want)
+				t.Errorf("after %q, Failures() = %v, want %d of them", err, got, want)
 			}
 			time.Sleep(time.Minute)
 			if got := tasks.Failures(); len(got) != 0 {

@@ -19,7 +19,7 @@ func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
 			t.Errorf("%s: one client got %d of %d units, want all of them", p, got, table.Limit(p))
 		}
 		if err := newcomer.Acquire(p, 1); err != nil {
-			t.Errorf("%s: the newcomer was rejected: %v", p, err)
+			t.Errorf("%s: Acquire() by a new client = %v, want nil", p, err)
 		}
 		hog.Release(p, 1)
 		if err := hog.Acquire(p, 1); !isFull(err, p) || !strings.Contains(err.Error(), `client "hog" holds`) {
@@ -46,7 +46,7 @@ func TestSeveralHeavyClientsCannotExhaustTheHeadroom(t *testing.T) {
 		previous = got
 	}
 	if err := open(table, "newcomer").Acquire(Streams, 1); err != nil {
-		t.Errorf("Acquire() for a new client failed: %v", err)
+		t.Errorf("after six heavy clients, Acquire() by a new client = %v, want nil", err)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestSharesAreWeightedByCost(t *testing.T) {
 	table := newTable(t, Config{MaxBytes: 1000})
 	large, small := open(table, "large"), open(table, "small")
 	if !large.TryAcquire(Bytes, 950) {
-		t.Fatal("the first request was rejected")
+		t.Fatal("TryAcquire() of 950 bytes from an empty pool of 1000 = false, want true")
 	}
 	for i := range 100 {
 		if !small.TryAcquire(Bytes, 1) {
@@ -73,7 +73,7 @@ func TestSharesAreWeightedByCost(t *testing.T) {
 		}
 	}
 	if large.TryAcquire(Bytes, 1) || open(table, "other").TryAcquire(Bytes, 400) {
-		t.Error("a heavy request was admitted to the headroom")
+		t.Errorf("a request of the heaviest client or one for 400 bytes was admitted, leaving %d bytes in use, want both rejected and 1050", table.InUse(Bytes))
 	}
 }
 
@@ -81,7 +81,7 @@ func TestAnEmptyPoolAdmitsAnOversizedRequestAndRejectsTheClientsNextOne(t *testi
 	table := newTable(t, Config{MaxBytes: 1000})
 	c := open(table, "a")
 	if !c.TryAcquire(Bytes, 5000) || c.TryAcquire(Bytes, 1) {
-		t.Error("the oversized request did not get the pool to itself")
+		t.Errorf("after requests for 5000 bytes and for 1 byte, %d bytes are in use, want only the first request admitted", table.InUse(Bytes))
 	}
 }
 
@@ -89,7 +89,7 @@ func TestAnEmptyPoolAdmitsAnOversizedRequestAndRejectsTheClientsNextOne(t *testi
 func TestARestoreIsExclusive(t *testing.T) {
 	table := newTable(t, Config{})
 	if err := table.Acquire(Restores); err != nil || open(table, "b").TryAcquire(Restores, 1) {
-		t.Errorf("the first Acquire() = %v, want nil and a second restore to be rejected", err)
+		t.Errorf("the first Acquire() = %v and %d restores are admitted, want nil and 1", err, table.InUse(Restores))
 	}
 	table.Release(Restores)
 	if !open(table, "b").TryAcquire(Restores, 1) {
@@ -111,7 +111,7 @@ func TestUnitsMoveToTheUserAfterALogin(t *testing.T) {
 	c.Close()
 	c.Release(Bytes, 7)
 	if c.TryAcquire(Bytes, 1) || table.InUse(Bytes) != 0 {
-		t.Errorf("a closed claim changed the pool, which has %d bytes in use", table.InUse(Bytes))
+		t.Errorf("after Release() and TryAcquire() on a closed claim, %d bytes are in use, want a rejection and 0", table.InUse(Bytes))
 	}
 }
 
@@ -126,7 +126,7 @@ func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
 			for i := range writes {
 				var err error
 				if writes[i], err = c.BeginWrite(t.Context(), 1, false); err != nil {
-					t.Fatal(err)
+					t.Fatalf("BeginWrite() %d of %d = %v, want nil", i+1, n, err)
 				}
 			}
 			time.Sleep(latency)
@@ -170,7 +170,7 @@ func TestALightClientIsAdmittedAfterTheLimitOfWritesHasFallen(t *testing.T) {
 			}
 			got := fill(light, SmallWrites)
 			if got == 0 || got > minSmallWrites/4 {
-				t.Errorf("the light client got %d units %s the backlog was applied, want a part of the headroom", got, when)
+				t.Errorf("the light client got %d units %s the backlog was applied, want 1 to %d", got, when, minSmallWrites/4)
 			}
 			light.Release(SmallWrites, got)
 			hog.Release(SmallWrites, MaxWriteWork/2-minSmallWrites)
@@ -183,14 +183,15 @@ func TestALightClientIsAdmittedAfterTheLimitOfWritesHasFallen(t *testing.T) {
 func TestTheLastSessionSlotsAreReservedForLightClients(t *testing.T) {
 	table := newTable(t, Config{MaxSessions: 1600})
 	if table.Scarce(Sessions, 1499) || !table.Scarce(Sessions, 1500) || table.Scarce(Sessions, 1600) || table.Scarce(Watches, 1<<30) {
-		t.Error("the pool is not scarce exactly in its last sixteenth")
+		t.Errorf("Scarce() at 1499, 1500 and 1600 sessions = %t, %t and %t, and for watches = %t, want true only at 1500",
+			table.Scarce(Sessions, 1499), table.Scarce(Sessions, 1500), table.Scarce(Sessions, 1600), table.Scarce(Watches, 1<<30))
 	}
 	c := open(table, "a")
 	if err := c.AdmitReplicated(Sessions, 1500, 1400, 1400); !isFull(err, Sessions) {
 		t.Errorf("AdmitReplicated() for the heaviest client = %v, want a full pool", err)
 	}
 	if err := c.AdmitReplicated(Sessions, 1500, 1400, 100); err != nil {
-		t.Errorf("AdmitReplicated() for a light client failed: %v", err)
+		t.Errorf("AdmitReplicated() for a light client = %v, want nil", err)
 	}
 }
 
@@ -215,7 +216,7 @@ func TestRandomOperationsKeepTheCountsExact(t *testing.T) {
 			heaviest = max(heaviest, byClient[i%clients])
 		}
 		if got := table.InUse(Bytes); got != used || used > limit*5/4 {
-			t.Fatalf("step %d: InUse() = %d, want the %d units that the claims hold, and at most 5/4 of the limit", step, got, used)
+			t.Fatalf("step %d: InUse() = %d, want the %d units that the claims hold, and at most %d", step, got, used, limit*5/4)
 		}
 		i, n := random.IntN(1+random.IntN(len(claims))), 1+random.Int64N(30)
 		switch op := random.IntN(20); {
@@ -228,10 +229,10 @@ func TestRandomOperationsKeepTheCountsExact(t *testing.T) {
 			held[i] -= min(n, held[i])
 		case claims[i].TryAcquire(Bytes, n):
 			if held[i] += n; used+n > limit && 2*(byClient[i%clients]+n) > heaviest {
-				t.Fatalf("step %d: a client with %d units got %d more from the headroom; the heaviest has %d", step, byClient[i%clients], n, heaviest)
+				t.Fatalf("step %d: a client with %d units got %d more from the headroom, want a total of at most half of the heaviest client's %d", step, byClient[i%clients], n, heaviest)
 			}
 		case used+n <= limit:
-			t.Fatalf("step %d: %d units were rejected with %d in use", step, n, used)
+			t.Fatalf("step %d: %d units were rejected with %d in use, want them admitted within the limit of %d", step, n, used, limit)
 		}
 	}
 }

@@ -30,11 +30,12 @@ func TestClientsTakeTurnsRegardlessOfTheirBacklog(t *testing.T) {
 	hog.Release(Restores, 1)
 	hog.Release(Restores, 1)
 	if !isGranted(backlog[0]) || !isGranted(late) || isGranted(backlog[1]) {
-		t.Fatal("the second turn did not go to the other client")
+		t.Fatalf("after two releases, granted: the backlog's first request = %t, the other client's = %t, the backlog's second = %t; want true, true and false",
+			isGranted(backlog[0]), isGranted(late), isGranted(backlog[1]))
 	}
 	other.Close()
 	if !isGranted(backlog[1]) || table.Usage(Restores).Waiting != 98 {
-		t.Errorf("after the other client left, the usage is %+v, want the second queued request granted and 98 waiting", table.Usage(Restores))
+		t.Errorf("after the other client left, the second queued request is granted = %t with the usage %+v, want true and 98 waiting", isGranted(backlog[1]), table.Usage(Restores))
 	}
 }
 
@@ -63,7 +64,7 @@ func TestSmallRequestsDoNotStarveALargeOne(t *testing.T) {
 		t.Fatal("the small request overtook the large one")
 	}
 	if !large.Cancel() || !isGranted(small) || small.Cancel() {
-		t.Error("the small request was not admitted when the large one left the queue")
+		t.Errorf("after the large request's Cancel(), the small one is granted = %t, want true, with Cancel() succeeding only for the large one", isGranted(small))
 	}
 }
 
@@ -78,13 +79,13 @@ func TestWaitRejectsAfterItsLimitAndThenAtOnce(t *testing.T) {
 		go func() { waited <- c.Wait(t.Context(), SmallWrites, 1) }()
 		time.Sleep(staleQueue)
 		if err := c.Wait(t.Context(), SmallWrites, 1); !isFull(err, SmallWrites) || time.Since(begun) != staleQueue {
-			t.Errorf("Wait() behind a stale queue = %v after %s, want an immediate rejection", err, time.Since(begun))
+			t.Errorf("Wait() behind a stale queue = %v after %s, want an immediate rejection", err, time.Since(begun)-staleQueue)
 		}
 		if err := open(table, "b").Wait(t.Context(), SmallWrites, 1); err != nil || time.Since(begun) != staleQueue {
-			t.Errorf("Wait() for another client = %v after %s, want immediate success", err, time.Since(begun))
+			t.Errorf("Wait() for another client = %v after %s, want immediate success", err, time.Since(begun)-staleQueue)
 		}
 		if err := <-waited; !isFull(err, SmallWrites) || time.Since(begun) != MaxQueueWait {
-			t.Errorf("the queued Wait() = %v after %s, want a rejection after MaxQueueWait", err, time.Since(begun))
+			t.Errorf("the queued Wait() = %v after %s, want a rejection after %s", err, time.Since(begun), MaxQueueWait)
 		}
 		if u := table.Usage(SmallWrites); u.Waiting != 0 || u.Rejections != 2 {
 			t.Errorf("the pool reports %+v, want no waiters and 2 rejections", u)
@@ -99,12 +100,12 @@ func TestBlockWaitsForCapacityOrCancellation(t *testing.T) {
 		c.Force(Bytes, 100)
 		time.AfterFunc(time.Hour, func() { c.Release(Bytes, 10) })
 		if err := c.Block(t.Context(), Bytes, 10); err != nil {
-			t.Errorf("Block() failed after capacity was released: %v", err)
+			t.Errorf("Block() = %v, want nil once capacity is released", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Hour, cancel)
 		if err := c.Block(ctx, Bytes, 10); !isFull(err, Bytes) || table.Usage(Bytes) != (PoolUsage{InUse: 100, Limit: 100}) {
-			t.Errorf("canceled Block() = %v with the usage %+v, want a full pool and no waiters or rejections", err, table.Usage(Bytes))
+			t.Errorf("canceled Block() = %v with the usage %+v, want a full pool with 100 of 100 bytes in use and no waiters or rejections", err, table.Usage(Bytes))
 		}
 	})
 }

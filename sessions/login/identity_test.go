@@ -20,24 +20,25 @@ func TestLoginsAddUpToALimit(t *testing.T) {
 	logIn := func(user string) error { return a.Password(t.Context(), &id, user, "secret", loopback) }
 	for i := range MaxLogins - 1 {
 		if err := logIn(fmt.Sprint("user", i)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("login %d of at most %d failed: %v, want it to succeed", i+1, MaxLogins, err)
 		}
 	}
 	copied, who, scope := id, id.Who(), id.ScopeKey("k")
 	if err := logIn("user0"); err != nil || id.Who() != who || id.ScopeKey("k") != scope || id.User() != "" || who.User() != "" {
-		t.Errorf("a repeated login returned %v with the identity %q and the user %q, want nil, %q with the same key scope, and no user", err, id.Who(), id.User(), who)
+		t.Errorf("a repeated login returned %v with the identity %q, the scoped key %q and the users %q and %q, want nil, %q, %q and no user",
+			err, id.Who(), id.ScopeKey("k"), id.User(), who.User(), who, scope)
 	}
 	if err := logIn("root"); err != nil || id.User() != "root" || id.Who().User() != "root" || !id.Who().Super() {
 		t.Errorf("the login of root returned %v with the user %q and the identity %q, want nil and the superuser root", err, id.User(), id.Who())
 	}
 	if copied.IsSuperuser() || len(copied.AuthIDs(false)) != MaxLogins-1 {
-		t.Error("a login affected an earlier copy of the identity")
+		t.Errorf("after the login of root, an earlier copy has IsSuperuser() = %t and %d logins, want false and %d", copied.IsSuperuser(), len(copied.AuthIDs(false)), MaxLogins-1)
 	}
 	if full := id.Who(); logIn("one too many") == nil || id.Who() != full {
-		t.Error("a login above the limit was accepted")
+		t.Errorf("a login above the limit was accepted or changed the identity to %q, want an error and %q", id.Who(), full)
 	}
 	if !slices.Contains(id.AuthIDs(true), acl.ID{Scheme: acl.Digest, Name: acl.OldDigestOf("user1", "secret").Name}) {
-		t.Errorf("auth lacks the SHA-1 digest of an earlier login: %v", id.AuthIDs(true))
+		t.Errorf("AuthIDs(true) = %v, want it to contain the SHA-1 digest of user1", id.AuthIDs(true))
 	}
 }
 
@@ -48,6 +49,6 @@ func TestALoginThatWouldMakeTheIdentityTooLargeIsRejected(t *testing.T) {
 		err = a.Password(t.Context(), &id, fmt.Sprint(strings.Repeat("n", 500), i), "secret", loopback)
 	}
 	if err == nil || id.Who().Validate() != nil {
-		t.Errorf("the last login returned %v, and the identity is %d bytes, want an error and a valid identity", err, len(id.Who()))
+		t.Errorf("the last login returned %v, and Validate() of the %d-byte identity = %v, want an error and nil", err, len(id.Who()), id.Who().Validate())
 	}
 }

@@ -41,11 +41,11 @@ func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
 			"another CA":             must(SignMemberProof(issue(otherCA.IssueMember))),
 			"another key":            must(SignMemberProof(&tls.Certificate{Certificate: member.Certificate, PrivateKey: issue(ca.IssueMember).PrivateKey})),
 			"no chain":               "e30=",
-			"no base64":              "?",
+			"invalid base64":         "?",
 		} {
 			var id Identity
 			if err := a.MemberProof(&id, proof); err == nil || id.Verified() {
-				t.Errorf("MemberProof() with %s = %v, want an error and an unverified identity", name, err)
+				t.Errorf("MemberProof() with %s = %v and verified = %t, want an error and false", name, err, id.Verified())
 			}
 		}
 
@@ -54,7 +54,7 @@ func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
 			t.Errorf("with a valid proof, MemberProof() = %v, verified = %t and named m4 = %t, want nil, true and true", err, id.Verified(), id.IsMemberNamed("m4"))
 		}
 		if id.IsMemberNamed("m1") || id.IsSuperuser() {
-			t.Error("the proof grants more than the certificate's own name")
+			t.Errorf("with the proof of m4, named m1 = %t and superuser = %t, want both false", id.IsMemberNamed("m1"), id.IsSuperuser())
 		}
 		id = Identity{}
 		if err := must(New(Config{})).MemberProof(&id, must(SignMemberProof(member))); err != nil || id.Verified() {

@@ -71,12 +71,12 @@ func TestAHashOutlivesTheLoginThatGaveUp(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 		defer cancel()
 		if got := p.check(ctx, source{"ann", "a"}, "p", "p", hasher.matches); got != overloaded {
-			t.Fatalf("the login that gave up = %d, want %d", got, overloaded)
+			t.Fatalf("check() that timed out = verdict %d, want %d (overloaded)", got, overloaded)
 		}
 		time.Sleep(2 * time.Second)
 		began := time.Now()
 		if got := p.check(t.Context(), source{"ann", "a"}, "p", "p", hasher.matches); got != accepted || time.Since(began) > 0 {
-			t.Errorf("the next login = %d after %s, want it accepted at once", got, time.Since(began))
+			t.Errorf("the next check() = verdict %d after %s, want %d (accepted) at once", got, time.Since(began), accepted)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 		d.login("10.0.0.1", "ann", guess(), "a", rateLimited)
 		d.login("10.0.0.1", "bob", "b", "b", rateLimited)
 		if d.hashed != hashed {
-			t.Error("a rate-limited password was hashed")
+			t.Errorf("two rate-limited logins computed %d hashes, want 0", d.hashed-hashed)
 		}
 		d.login("10.0.0.1", "ann", "a", "a", accepted)
 		d.login("10.0.0.2", "bob", "b", "b", accepted)
@@ -78,7 +78,7 @@ func TestSuccessfulLoginsAreCached(t *testing.T) {
 	}
 	l := d.logins
 	if most := max(len(l.verified.young)+len(l.verified.old), len(l.known.young)+len(l.known.old)); d.hashed != 2*MaxKnownLogins+1 || most > MaxKnownLogins {
-		t.Errorf("computed %d hashes and cached %d logins, want one hash per user and at most MaxKnownLogins", d.hashed, most)
+		t.Errorf("computed %d hashes and cached %d logins, want %d (one per user) and at most %d", d.hashed, most, 2*MaxKnownLogins+1, MaxKnownLogins)
 	}
 	d.login("10.0.0.1", "0", "0", "new", rejected)
 	d.login("10.0.0.1", "0", "new", "new", accepted)

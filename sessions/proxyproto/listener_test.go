@@ -75,7 +75,7 @@ func (f *fixture) wantAccepted(remote, input string) {
 	f.t.Helper()
 	conn, err := f.Accept()
 	if err != nil {
-		f.t.Fatal(err)
+		f.t.Fatalf("Accept() = %v, want a connection from %s with the input %q", err, remote, input)
 	}
 	defer conn.Close()
 	got := make([]byte, len(input))
@@ -158,7 +158,7 @@ func TestSilentConnectionsAreBoundedAndDelayNoOther(t *testing.T) {
 		f.wantAccepted("192.0.2.1:50000", "")
 		f.Close()
 		if _, err := newest.Read(make([]byte, 1)); err != io.EOF || time.Since(start) > minHeaderWait {
-			t.Errorf("after Close, Read() = %v after %v, want EOF without waiting for the header", err, time.Since(start))
+			t.Errorf("after Close, Read() = %v after %v, want EOF within %v", err, time.Since(start), minHeaderWait)
 		}
 	})
 }
@@ -184,7 +184,7 @@ func FuzzReadHeader(f *testing.F) {
 		rest, _ := io.ReadAll(r)
 		hasSignature := strings.HasPrefix(input, textSignature) || strings.HasPrefix(input, binarySignature)
 		if !hasSignature && (err != nil || client.IsValid() || string(rest) != input) {
-			t.Errorf("readHeader() = %v, %v and left %q of an input without a header", client, err, rest)
+			t.Errorf("readHeader() = %v, %v and left %q of an input without a header, want no address, no error and the whole input", client, err, rest)
 		}
 	})
 }

@@ -43,13 +43,13 @@ func TestReadersShareADocumentButAreAuthorizedSeparately(t *testing.T) {
 			t.Errorf("after %v, a stranger's read returned %v, want no_auth", protect.Kind, err)
 		}
 		if second, err := read("10.0.0.1"); err != nil || second != first {
-			t.Errorf("the second read returned %+v, %v, want the document of the first", second, err)
+			t.Errorf("after %v, the second read returned the document %p, %v, want that of the first, %p", protect.Kind, second, err, first)
 		}
 		entries, _ := acl.Parse("ip:10.0.0.2:r")
 		other, _ := acl.NewList(entries)
 		apply(znode.SetPolicyOp(last, other))
 		if _, err := read("10.0.0.1"); ErrorOf(err).Code != NoAuth {
-			t.Errorf("after a new policy, the read returned %v, want no_auth", err)
+			t.Errorf("after %v and a new policy, the read returned %v, want no_auth", protect.Kind, err)
 		}
 		runtime.KeepAlive(first)
 	}

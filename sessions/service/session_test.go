@@ -11,15 +11,15 @@ func TestASealedSessionIDCanBeUnsealedOnlyWithItsKey(t *testing.T) {
 	id := SessionID{1, 2, 3, 15: 16}
 	one, two := seal("key", id), seal("key", id)
 	if one == two {
-		t.Error("two seals of one ID are equal")
+		t.Errorf("seal() returned %x twice for one ID, want different results", one)
 	}
 	if unseal("key", one) != id || unseal("key", two) != id {
 		t.Errorf("unseal() with the right key = %x and %x, want %x for both seals", unseal("key", one), unseal("key", two), id)
 	}
 	if unseal("kez", one) == id {
-		t.Error("another key opens the seal")
+		t.Error("unseal() with another key returned the ID, want a different value")
 	}
 	if bytes.Contains(one[:], id[:]) {
-		t.Error("the seal contains the ID")
+		t.Errorf("seal() = %x, want it not to contain the ID %x", one, id)
 	}
 }

@@ -24,6 +24,6 @@ func TestOnlyTheReaderThatHasStalledLongestIsCutOff(t *testing.T) {
 	}
 	holds[0].Renew()
 	if evicted := add(); len(evicted) != 1 || evicted[0] != holds[1] || !slices.Contains(set.holds, holds[len(holds)-1]) {
-		t.Errorf("of the readers %v, %v were evicted and %v remain, want only the second evicted", holds, evicted, set.holds)
+		t.Errorf("of the readers %v, %v were evicted and %v remain, want only the second evicted and the last among the remaining ones", holds, evicted, set.holds)
 	}
 }

@@ -59,11 +59,11 @@ func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 	item, err := q.Take(ctx, time.Minute)
 	must(t, err)
 	if err := item.DoneWith(ctx, client.CreateOp("/missing/result", nil, client.Making{})); !errors.Is(err, client.NoNode) {
-		t.Fatalf("DoneWith() = %v, want the op's own error", err)
+		t.Fatalf("DoneWith() with a failing op = %v, want the op's own error, no_node", err)
 	}
 	status, err := c.QueueStatus(ctx, "/jobs", "", client.Local)
 	if err != nil || status.Delayed != 1 || !strings.Contains(status.Items[0].Reason, "/missing") {
-		t.Fatalf("QueueStatus() = %+v, %v, want a delay with the reason", status, err)
+		t.Fatalf("QueueStatus() = %+v, %v, want one delayed item whose reason names /missing", status, err)
 	}
 	s.Advance(2 * time.Second)
 	next, err := q.Take(ctx, time.Minute)
@@ -99,7 +99,7 @@ func TestAQueueItemWithChildrenCanStillBeRemoved(t *testing.T) {
 		must(t, err)
 		moved, err := last.MoveTo(ctx, "/failed")
 		if left := s.State().Tree.Get(znode.MustPath("/jobs")).NumChildren(); err != nil || moved != "/failed/item-0000000000" || left != 0 {
-			t.Errorf("MoveTo() = %q, %v with %d items left, want a dead letter and none", moved, err, left)
+			t.Errorf("with %d children, MoveTo() = %q, %v and leaves %d items, want /failed/item-0000000000 and none", children, moved, err, left)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestTakingAndFinishingAnItemCostsTwoRequestsDespiteDelayedItems(t *testing.
 	must(t, item.Done(ctx))
 	requests := slices.DeleteFunc(s.Requests()[before:], func(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/keepalive") })
 	if len(requests) != 2 {
-		t.Errorf("the item took %d requests, want 2", len(requests))
+		t.Errorf("Take() and Done() sent %d requests, want 2", len(requests))
 	}
 }
 
@@ -184,7 +184,7 @@ func TestTakeSkipsItemsThatItCannotFinish(t *testing.T) {
 		}
 		item, err := takeBy(t, way, s, q)
 		if err != nil || item.UID != last.UID || item.UID == first.UID || first.UID == "" {
-			t.Fatalf("%s: taking an item returned %+v, %v, want %+v", way, item, err, last)
+			t.Fatalf("%s: taking an item returned %+v, %v, want %+v with a UID other than the first item's nonempty %q", way, item, err, last, first.UID)
 		}
 	}
 }
@@ -251,7 +251,7 @@ func TestTheWaitOfAConsumerGrowsWithItsDeniedItems(t *testing.T) {
 	q.RequiredSession = q.session.Owner
 	_, err = q.Take(ctx, time.Minute)
 	if got := time.Duration(wait.Load()); got <= waitPerDeniedItem || got > denied*waitPerDeniedItem {
-		t.Errorf("Take() = %v after a wait for %v, want one for about %v", err, got, denied*waitPerDeniedItem)
+		t.Errorf("Take() = %v after asking for a long poll of %v, want one of more than %v and at most %v", err, got, waitPerDeniedItem, denied*waitPerDeniedItem)
 	}
 }
 

@@ -147,7 +147,7 @@ func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	must(t, Join(ctx, after, "/services", Member{"a", []byte("new")}))
 	must(t, before.Close(ctx))
 	if z, err := c.Get(ctx, "/services/a", client.Linearizable); err != nil || string(z.Data) != "new" || z.Stat.EphemeralOwner != after.Owner {
-		t.Errorf("Get() = %+v, %v, want the data and owner of the new session", z, err)
+		t.Errorf("Get() = %+v, %v, want the data \"new\" and the new session's owner %s", z, err, after.Owner)
 	}
 }
 
@@ -159,7 +159,7 @@ func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	f, err := Follow(ctx, c, "/app")
 	must(t, err)
 	if _, ok := f.Get("/app"); ok || f.Children("/app") != nil {
-		t.Error("the copy contains a znode that does not exist")
+		t.Errorf("before /app exists, Get() found it = %t and Children() = %#v, want false and nil", ok, f.Children("/app"))
 	}
 	for _, p := range []string{"/app", "/app/b", "/app/a", "/app/a/x"} {
 		s.Apply(znode.CreateOp(znode.MustPath(p), "of "+p, znode.Persistent))
@@ -169,7 +169,7 @@ func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	awaitCondition(ctx, t, f.Changed, func() bool { return f.Zxid() >= uint64(last) })
 	data, ok := f.Get("/app/a/x")
 	if string(data) != "of /app/a/x" || !ok || !slices.Equal(f.Children("/app"), []string{"a"}) || !slices.Equal(f.Children("/app/a"), []string{"x"}) {
-		t.Errorf("the copy has the data %q and the children %v and %v, want \"of /app/a/x\", [a] and [x]", data, f.Children("/app"), f.Children("/app/a"))
+		t.Errorf("the copy has the data %q (found = %t) and the children %v and %v, want \"of /app/a/x\", [a] and [x]", data, ok, f.Children("/app"), f.Children("/app/a"))
 	}
 	f.Close()
 	if _, ok := f.Get("/app/a"); !ok || f.Err() != nil {
@@ -263,12 +263,12 @@ func TestDoubleBarrierIsReusable(t *testing.T) {
 			for i := range rounds {
 				entered[i].Add(1)
 				if err := b.Enter(ctx); err != nil || entered[i].Load() != size {
-					t.Errorf("after %d participants called it, Enter() = %v, want nil once all have entered", entered[i].Load(), err)
+					t.Errorf("round %d: after %d participants called it, Enter() = %v, want nil after %d", i, entered[i].Load(), err, size)
 					return
 				}
 				left[i].Add(1)
 				if err := b.Leave(ctx); err != nil || left[i].Load() != size {
-					t.Errorf("after %d participants called it, Leave() = %v, want nil once all have left", left[i].Load(), err)
+					t.Errorf("round %d: after %d participants called it, Leave() = %v, want nil after %d", i, left[i].Load(), err, size)
 					return
 				}
 			}
@@ -325,7 +325,7 @@ func TestAQueueDeliversEachItemToExactlyOneWorker(t *testing.T) {
 			for {
 				i, err := take(ctx, q, n%2 == 0)
 				if err != nil {
-					t.Errorf("taking an item: %v", err)
+					t.Errorf("worker %d failed to take an item: %v, want it to succeed", n, err)
 					return
 				}
 				if string(i.Data) == "end" {
@@ -386,7 +386,7 @@ func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	go func() {
 		i, err := quick.Take(ctx, time.Minute)
 		if err != nil {
-			t.Errorf("taking an item: %v", err)
+			t.Errorf("the second worker's Take() = %v, want the item whose claim expired", err)
 		}
 		second <- i
 	}()
@@ -473,7 +473,7 @@ func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 		i, err := take(ctx)
 		s.Before(nil)
 		if err != nil || string(i.Data) != what || ctx.Err() == nil {
-			t.Errorf("%s: taking returned %+v, %v, want the item despite the cancellation", what, i, err)
+			t.Errorf("%s: taking an item returned %+v, %v with the context canceled = %t, want the item and true", what, i, err, ctx.Err() != nil)
 		}
 	}
 	q.Try = true
@@ -573,7 +573,7 @@ func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {
 		_ = c.KillSession(ctx, s.Owner) // Take times out if this fails.
 	})
 	if _, err := NewQueue(s, "/queue").Take(ctx, time.Minute); !errors.Is(err, client.SessionExpired) || client.IsOutage(err) {
-		t.Errorf("Take() = %v, want the error of a killed session", err)
+		t.Errorf("Take() = %v with IsOutage() = %t, want session_expired and false", err, client.IsOutage(err))
 	}
 }
 

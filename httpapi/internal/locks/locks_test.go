@@ -72,7 +72,7 @@ func (f *fixture) acquire(holder string, kind queue.Kind) *locks.Entry {
 	name := queue.Prefix(r.Session.Owner.String(), holder, kind, queue.DefaultMark)
 	e, res, err := f.Enqueue(f.t.Context(), c, r, znode.QueueOp(znode.Prefix(printer.Child(name)), ""))
 	if e == nil {
-		f.t.Fatalf("Enqueue() = %+v, %v, want an entry", res, err)
+		f.t.Fatalf("Enqueue() by %s = %+v, %v, want an entry", holder, res, err)
 	}
 	go func() {
 		switch err := f.Await(f.t.Context(), c, e, time.Minute, f.sleep); {
@@ -220,11 +220,11 @@ func TestInspectAndListShowHoldersAndWaiters(t *testing.T) {
 			return true
 		})
 		if want := []string{"cy true", "bob false", "ann false"}; count != len(want) || !slices.Equal(got, want) {
-			f.t.Errorf("Inspect() = %d, %q, want %q", count, got, want)
+			f.t.Errorf("Inspect() = %d with the entries %q, want %d with %q", count, got, len(want), want)
 		}
 		page := slices.Collect(f.List(&locks.Query{View: v, Top: znode.Root, Limit: 1, Entries: 1}))
 		if len(page) != 1 || page[0].WaiterCount != 2 || len(page[0].Waiting) != 1 || page[0].Waiting[0].Holder != "bob" || page[0].Next != "" {
-			f.t.Errorf("List() = %+v, want one lock with bob as the first of two waiters", page)
+			f.t.Errorf("List() = %+v, want one lock that counts two waiters, lists only bob and has no Next", page)
 		}
 	})
 }

@@ -80,7 +80,7 @@ func TestChangingRequiredClaimsEndsTheLoginsThatNoLongerMatch(t *testing.T) {
 		requireClaims(t, path, "{sub: ann}")
 		time.Sleep(5 * time.Second)
 		if m.StillValid(id) {
-			t.Error("the login outlived the change")
+			t.Error("after bob was removed from required_claims, StillValid() of his login = true, want false")
 		}
 		m.reject(token, `the claim "sub"`)
 	})

@@ -78,7 +78,7 @@ func TestOnlyPublicSigningKeysAreUsed(t *testing.T) {
 		t.Errorf("parseKeys() = %v, %v; want only the key spiffe", keys, err)
 	}
 	if _, err := parseKeys([]byte(`{"keys":[` + strings.Repeat(exampleKey+"},", MaxKeys) + exampleKey + `}]}`)); err == nil {
-		t.Error("parseKeys() accepted too many keys")
+		t.Errorf("parseKeys() accepted %d keys, want an error", MaxKeys+1)
 	}
 }
 
@@ -100,7 +100,7 @@ func FuzzParseIssuers(f *testing.F) {
 		configs, _ := parseIssuers(text, "/")
 		for _, c := range configs {
 			if c.source.issuer == "" || len(c.audiences) == 0 || len(c.prefix) < 2 || !strings.HasSuffix(c.prefix, ":") {
-				t.Errorf("parseIssuers() accepted %+v", c)
+				t.Errorf("parseIssuers() accepted %+v, want an issuer, an audience and a prefix that ends in a colon", c)
 			}
 		}
 	})
@@ -113,7 +113,7 @@ func FuzzParseKeys(f *testing.F) {
 		keys, _ := parseKeys(text)
 		for _, k := range keys {
 			if !k.equal(k) {
-				t.Errorf("the key %+v would be withdrawn at each refresh", k)
+				t.Errorf("the key %+v does not equal itself, so each refresh would withdraw it", k)
 			}
 		}
 	})

@@ -54,7 +54,7 @@ func (m *member) acceptAtOnce(token string) *login.Identity {
 	began := time.Now()
 	id := m.accept(token)
 	if took := time.Since(began); took > 0 {
-		m.t.Errorf("a login with a known key waited for %v", took)
+		m.t.Errorf("a login with a known key waited for %v, want no wait", took)
 	}
 	return id
 }
@@ -91,7 +91,7 @@ func TestAnIssuerThatIsDownAffectsOnlyUnknownKeys(t *testing.T) {
 			t.Helper()
 			began := time.Now()
 			if _, err := m.logIn(key.Sign("ann", nil)); err == nil || !err.Transient || time.Since(began) > jwt.KeyFetchWait {
-				t.Errorf("Token() = %#v after %v, want a prompt, transient error", err, time.Since(began))
+				t.Errorf("Token() with the key %s = %#v after %v, want a transient error within %v", key.ID, err, time.Since(began), jwt.KeyFetchWait)
 			}
 		}
 		wantTransient(first)

@@ -49,7 +49,7 @@ func TestKeysAreFetchedWithTheCurrentTokenFile(t *testing.T) {
 			}
 		}
 		if _, err := verifier.Verify(t.Context(), key.Sign("ann", claims{"iss": "https://other.example"})); err == nil {
-			t.Error("Verify() accepted another issuer than that of the token file")
+			t.Errorf("Verify() with the key %s accepted an issuer other than that of the token file, want an error", key.ID)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestTokenFileErrorsAreExplainedWithoutRevealingTheToken(t *testing.T) {
 		jwttest.WriteFile(t, filepath.Join(filepath.Dir(path), "token"), c.token)
 		_, err := jwt.Open(path, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter") {
-			t.Errorf("Open() with %s = %v, want an error with %q and without the token", c.fields, err, c.want)
+			t.Errorf("Open() with %s and the token %q = %v, want an error with %q and without the token", c.fields, c.token, err, c.want)
 		}
 	}
 }

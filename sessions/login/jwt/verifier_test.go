@@ -31,7 +31,7 @@ func (m *member) wantRecheck(id *login.Identity, want bool) {
 	m.t.Helper()
 	err, _ := errors.AsType[*login.Error](m.Check(id))
 	if (err != nil) != want || (err != nil && !err.Transient) {
-		m.t.Errorf("Check() = %#v, want a transient error: %t", err, want)
+		m.t.Errorf("Check(%s) = %#v, want %s", identities(id), err, map[bool]string{false: "nil", true: "a transient error"}[want])
 	}
 }
 

@@ -124,9 +124,9 @@ func TestBadJWTsAreRejectedAndExplained(t *testing.T) {
 			{"HMAC with the public key in PEM", withHMAC(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), `the algorithm "HS256"`},
 			{"changed claims", parts[0] + "." + strings.Split(key.Sign("bob", nil), ".")[1] + "." + parts[2], "signature of the JWT is invalid"},
 			{"another key with the same ID", jwttest.NewKey("rsa").Sign("ann", nil), "signature of the JWT is invalid"},
-			{"another algorithm than the key's", jwttest.Key{ID: "rsa", Algorithm: jose.PS256, Private: rsaKey()}.Sign("ann", nil), "signature of the JWT is invalid"},
+			{"an algorithm other than the key's", jwttest.Key{ID: "rsa", Algorithm: jose.PS256, Private: rsaKey()}.Sign("ann", nil), "signature of the JWT is invalid"},
 			{"an unknown key", stranger.Sign("ann", nil), "not signed with any current key"},
-			{"its own key", stranger.SignRaw(payload, map[jose.HeaderKey]any{"jwk": jose.JSONWebKey{Key: stranger.Private.Public()}}), "not signed with any current key"},
+			{"a key embedded in the header", stranger.SignRaw(payload, map[jose.HeaderKey]any{"jwk": jose.JSONWebKey{Key: stranger.Private.Public()}}), "not signed with any current key"},
 			{"a weak key", weak.Sign("ann", nil), "not signed with any current key"},
 			{"an unknown critical header", key.SignRaw(payload, map[jose.HeaderKey]any{"crit": []string{"x"}, "x": 1}), "signature of the JWT is invalid"},
 			{"a logout token", key.SignRaw(payload, map[jose.HeaderKey]any{"typ": "logout+jwt"}), `the type "logout+jwt"`},
@@ -142,18 +142,18 @@ func TestBadJWTsAreRejectedAndExplained(t *testing.T) {
 			{"issued in the future", key.Sign("ann", claims{"iat": now + 11}), "not valid before"},
 			{"oversized", key.Sign("ann", claims{"padding": strings.Repeat("x", login.MaxJWTBytes)}), "the limit is 16384"},
 			{"a repeated claim", key.SignRaw(append([]byte(`{"sub":"root",`), payload[1:]...), nil), "claims of the JWT are malformed"},
-			{"claims that are no object", key.SignRaw([]byte(`[]`), nil), "claims of the JWT are malformed"},
+			{"claims that are not an object", key.SignRaw([]byte(`[]`), nil), "claims of the JWT are malformed"},
 			{"no user", key.Sign("", nil), "names no user"},
 			{"a control character in the user", key.Sign("ann\x00by root", nil), "control characters"},
 			{"a long user", key.Sign(strings.Repeat("a", 512), nil), "at most 512 bytes"},
 			{"a control character in a group", key.Sign("ann", claims{"groups": []string{"a\nb"}}), "control characters"},
-			{"a group that is no string", key.Sign("ann", claims{"groups": []any{"a", 1}}), "list of strings"},
+			{"a group that is not a string", key.Sign("ann", claims{"groups": []any{"a", 1}}), "list of strings"},
 			{"too many groups", key.Sign("ann", claims{"groups": manyGroups}), "has 501 groups"},
 		} {
 			before := m.failures
 			id, err := m.logIn(c.token)
 			if err == nil || err.Transient || !strings.Contains(err.Detail, c.want) || id.Who() != "" || m.failures != before+1 {
-				t.Errorf("%s: Token() = %#v after %d failures, want one final failure with %q", c.name, err, m.failures-before, c.want)
+				t.Errorf("%s: Token() = %#v with the identities %q and %d failed logins, want a final error with %q, no identity and 1", c.name, err, identities(id), m.failures-before, c.want)
 				continue
 			}
 			for part := range strings.SplitSeq(c.token, ".") {
@@ -181,7 +181,8 @@ func TestAJWTCannotImitateLocalNames(t *testing.T) {
 		id := m.accept(key.Sign(user, claims{"groups": []string{"superusers", "x,group:superusers", "superusers", ""}}))
 		want := "user:sso:" + user + " group:sso:superusers group:sso:x,group:superusers"
 		if got := identities(id); got != want || id.IsSuperuser() || id.IsMember() || id.Who().Super() {
-			t.Errorf("the identities are %q, want %q without privileges", got, want)
+			t.Errorf("the identities are %q with IsSuperuser() = %t, IsMember() = %t and Super() = %t, want %q without privileges",
+				got, id.IsSuperuser(), id.IsMember(), id.Who().Super(), want)
 		}
 	}
 }
@@ -204,7 +205,7 @@ func TestTheLargestJWTFitsBesideACertificate(t *testing.T) {
 	subject := pkix.Name{CommonName: strings.Repeat("c", acl.MaxIDBytes-len("CN="))}
 	leaf := &x509.Certificate{RawSubject: must(asn1.Marshal(subject.ToRDNSequence())), NotAfter: time.Now().Add(time.Hour)}
 	if err := errors.Join(m.Certificate(id, leaf), id.Who().Validate()); err != nil {
-		t.Errorf("adding a certificate to the largest JWT failed: %v", err)
+		t.Errorf("adding a certificate to the largest JWT failed: %v, want a valid identity", err)
 	}
 }
 
@@ -274,11 +275,11 @@ func TestAJWTIsValidWithinTheClockTolerance(t *testing.T) {
 		id := m.accept(token)
 		time.Sleep(69 * time.Second)
 		if m.accept(token); m.Check(id) != nil || !m.CheckQuickly(id) {
-			t.Error("the login ended within the tolerance")
+			t.Errorf("10 s after the expiry, Check() = %v and CheckQuickly() = %t, want nil and true", m.Check(id), m.CheckQuickly(id))
 		}
 		time.Sleep(time.Millisecond)
 		if m.reject(token, "expired"); m.Check(id) == nil || m.CheckQuickly(id) {
-			t.Error("the login outlived the tolerance")
+			t.Errorf("more than 10 s after the expiry, Check() = %v and CheckQuickly() = %t, want an error and false", m.Check(id), m.CheckQuickly(id))
 		}
 	})
 }
@@ -324,7 +325,7 @@ func TestTheNewestJWTOfAUserPrevailsInAnyOrder(t *testing.T) {
 	}
 	forged := jwttest.NewKey("k").Sign("ann", nil)
 	if err := m.ResentPassword(t.Context(), new(login.Identity), "x", forged, netip.Addr{}); err == nil || m.failures != 1 {
-		t.Errorf("a forged JWT: ResentPassword() = %v after %d failures, want one failure", err, m.failures)
+		t.Errorf("a forged JWT: ResentPassword() = %v with %d failed logins, want an error and 1", err, m.failures)
 	}
 }
 
@@ -349,7 +350,7 @@ func TestAResentExpiredJWTCostsNoSignatureCheck(t *testing.T) {
 		var id login.Identity
 		err := a.ZooKeeperDigest(t.Context(), &id, "jwt:"+key.Sign("ann", claims{"exp": now - 11}), netip.Addr{})
 		if err != nil || verifier.calls != 0 || !id.HasOnlyExpiredJWTs() {
-			t.Errorf("with an expired JWT, ZooKeeperDigest() = %v with the identities %q after %d checks, want no error, identity or check", err, identities(&id), verifier.calls)
+			t.Errorf("with an expired JWT, ZooKeeperDigest() = %v after %d signature checks with HasOnlyExpiredJWTs() = %t, want nil, 0 and true", err, verifier.calls, id.HasOnlyExpiredJWTs())
 		}
 		err = a.ZooKeeperDigest(t.Context(), &id, "jwt:"+key.Sign("ann", claims{"exp": now - 10}), netip.Addr{})
 		if err != nil || !id.Verified() {
@@ -382,7 +383,7 @@ func FuzzClaims(f *testing.F) {
 		}
 		for one := range id.Who().IDs() {
 			if !strings.HasPrefix(one.Name, jwttest.Prefix) || id.Who().Validate() != nil {
-				t.Errorf("the claims gave the identity %q, want a valid name with the issuer's prefix", one)
+				t.Errorf("the claims gave the identity %q with Validate() = %v, want the issuer's prefix and nil", one, id.Who().Validate())
 			}
 		}
 	})

@@ -129,7 +129,7 @@ func FuzzDigestResponse(f *testing.F) {
 		parsed, err := parseDigestResponse(token)
 		if formatted := formatDigest(parsed); err == nil && len(formatted) <= maxDigestResponseBytes {
 			if again, err := parseDigestResponse(formatted); err != nil || !maps.Equal(again, parsed) {
-				t.Errorf("%q is parsed as %q, and after formatting as %q, %v", token, parsed, again, err)
+				t.Errorf("%q is parsed as %q, and after formatting as %q, %v, want the same directives", token, parsed, again, err)
 			}
 		}
 	})

@@ -65,7 +65,7 @@ func TestEquivalentJAASFilesYieldTheSameUsers(t *testing.T) {
 	for name, text := range equivalentJAAS {
 		got, err := loadSecrets(writeFile(t, filepath.Join(t.TempDir(), "jaas"), text), readFile)
 		if err != nil {
-			t.Errorf("%s: loadSecrets() failed: %v", name, err)
+			t.Errorf("%s: loadSecrets() = %v, want nil", name, err)
 		} else if !maps.Equal(got.passwords, want) {
 			t.Errorf("%s: the users are %q, want %q", name, got.passwords, want)
 		}

@@ -123,7 +123,7 @@ func (c *kerberosClient) readReply(t testing.TB, token []byte) {
 	var reply apReply
 	var body apReplyBody
 	if !unmarshal(message, asnAppTag.APREP, &reply) || !unmarshal(decrypt(reply.Body, c.ticket.Key, keyusage.AP_REP_ENCPART), asnAppTag.EncAPRepPart, &body) {
-		t.Fatalf("the reply %x is malformed", token)
+		t.Fatalf("the reply %x is malformed, want an AP-REP that the session key decrypts", token)
 	}
 	if body.Time.Unix() != c.auth.CTime.Unix() || body.Microseconds != c.auth.Cusec {
 		t.Errorf("the reply %+v does not repeat the time of the authenticator %+v", body, c.auth)

@@ -29,7 +29,7 @@ func TestAFullReplayCacheAdmitsNoReplayAndLocksOutNoOtherClient(t *testing.T) {
 		if err := cache.add(next.client, []byte(next.authenticator), next.sent, now); err == nil {
 			history = append(history, next)
 		} else if next.client != "flood" || !errors.Is(err, errReplayUnknown) {
-			t.Fatalf("login %d of %s is rejected: %v", i, next.client, err)
+			t.Fatalf("add() of login %d of %s = %v, want nil, or errReplayUnknown for the flooding client", i, next.client, err)
 		}
 		old := history[random.IntN(len(history))]
 		if now.Sub(old.sent) <= MaxClockSkew && cache.add(old.client, []byte(old.authenticator), old.sent, now) == nil {
@@ -45,6 +45,6 @@ func TestAFullReplayCacheAdmitsNoReplayAndLocksOutNoOtherClient(t *testing.T) {
 	}
 	now = now.Add(3 * MaxClockSkew)
 	if err := cache.add("late", nil, now, now); err != nil || cache.size != 2 {
-		t.Errorf("after a pause, add() = %v and the size is %d; want only the new login", err, cache.size)
+		t.Errorf("after a pause, add() = %v and the size is %d; want nil and 2, for the new client and its login", err, cache.size)
 	}
 }

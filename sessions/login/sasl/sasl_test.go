@@ -41,7 +41,7 @@ func newRealm(t testing.TB) *testRealm {
 func wantRejection(t *testing.T, name string, e login.SASLMechanism, token []byte, want string) {
 	t.Helper()
 	if step, err := e.Step(token); err == nil || step.Valid != nil || step.Token != nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("%s: Step() = %+v, %v; want an error with %q", name, step, err, want)
+		t.Errorf("%s: Step() with %d bytes = %+v, %v; want an error with %q and no token or login", name, len(token), step, err, want)
 	}
 }
 
@@ -88,12 +88,12 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 			t.Errorf("the old password gives %v, and its login is valid: %t, want an error and false", err, kafka.Valid())
 		}
 		if !zoe.Valid() || !broker.Valid() {
-			t.Errorf("the unaffected logins are valid: %t and %t, want both", zoe.Valid(), broker.Valid())
+			t.Errorf("after kafka's password changed, zoë's login is valid = %t and the Kerberos login = %t, want both true", zoe.Valid(), broker.Valid())
 		}
 
 		change(r.jaas, "Server { "+digestModule+"; };")
 		if zoe.Valid() || broker.Valid() {
-			t.Errorf("without users and keys, the logins are valid: %t and %t, want neither", zoe.Valid(), broker.Valid())
+			t.Errorf("without users and keys, zoë's login is valid = %t and the Kerberos login = %t, want both false", zoe.Valid(), broker.Valid())
 		}
 		wantRejection(t, "DIGEST-MD5 without users", r.server.Begin(), nil, "defines no users")
 		wantRejection(t, "Kerberos without keys", r.server.Begin(), newKafkaClient().firstToken(), "names no keytab")
