@@ -81,7 +81,7 @@ func TestStateFormatThreeIsFixed(t *testing.T) {
 	res := r.onceInSession("ann", "numbered", createEphemeralSequential("/a/n-"), createSequential("/a/"), GetOp(path("/a")), ChildrenOp(path("/a")), ExistsOp(path("/b")))
 	if !res.Replayed || res.Zxid != 4 || res.Code != OK || res.Ops[0].Where() != path("/a/n-0000000000") || res.Ops[2].Data() != "é" ||
 		!slices.Equal(slices.Collect(res.Ops[3].Names()), []string{"0000000001", "n-0000000000"}) {
-		t.Errorf("repeating a stored transaction returned %+v, want a replay of its result at zxid 4", res)
+		t.Errorf("repeating a stored transaction returned %+v, want a successful replay at zxid 4 with the original path, data and child names", res)
 	}
 	if res := r.once("created", createWith("/a", "é")); res.Replayed || res.Code != OK {
 		t.Errorf("repeating a transaction whose outcome expired returned %+v, want it to be applied again", res)

@@ -115,11 +115,12 @@ func TestStateFormatTwoIsRead(t *testing.T) {
 	old := golden(t, "testdata/state-v2.hex")
 	r, s := goldenSessions(t), decode(t, old)
 	if got, want := r.encoded(), inVersionThree(old); !bytes.Equal(got, want) || !bytes.Equal(encode(t, s), want) {
-		t.Errorf("the state is written as\n%s\nand not as the golden file says\n%s", hex.Dump(got), hex.Dump(want))
+		t.Errorf("the rebuilt state is encoded as\n%s\nand the decoded golden file as\n%s\nwant both to be\n%s", hex.Dump(got), hex.Dump(encode(t, s)), hex.Dump(want))
 	}
 	ann, bob := s.Sessions.ByKey(key("ann")), s.Sessions.ByKey(key("bob"))
 	if s.Zxid != 13 || s.Time != 3000 || s.Tree.Len() != 4 || s.Sessions.Len() != 2 || ann == nil || bob == nil {
-		t.Fatalf("decoded zxid %d, time %d, %d znodes and %d sessions, want 13, 3000, 4 and the sessions of ann and bob", s.Zxid, s.Time, s.Tree.Len(), s.Sessions.Len())
+		t.Fatalf("decoded zxid %d, time %d, %d znodes and %d sessions (ann: %t, bob: %t), want 13, 3000, 4 and the sessions of ann and bob",
+			s.Zxid, s.Time, s.Tree.Len(), s.Sessions.Len(), ann != nil, bob != nil)
 	}
 	if got := s.Tree.Get(path("/e")).Stat(); got.EphemeralOwner != "s2" || got.Version != 1 {
 		t.Errorf("the stat of the ephemeral is %+v, want owner s2 and version 1", got)
@@ -141,7 +142,7 @@ func TestStateFormatTwoIsRead(t *testing.T) {
 func TestTheInitialStateSurvivesEncodingAndDecoding(t *testing.T) {
 	s := decode(t, newRig(t).encoded())
 	if s.Zxid != 0 || s.Time != 0 || s.Tree.Len() != 1 || s.Tree.Get(Root) == nil {
-		t.Errorf("the initial state is decoded as %+v, want only the root at zxid and time 0", s)
+		t.Errorf("the initial state is decoded with zxid %d, time %d, %d znodes and the root %v, want only the root at zxid and time 0", s.Zxid, s.Time, s.Tree.Len(), s.Tree.Get(Root))
 	}
 }
 
@@ -195,7 +196,7 @@ func TestDeepTreeRoundTrip(t *testing.T) {
 		r.do(create(levels(n + 1)))
 	}
 	if s := decode(t, r.encoded()); s.Tree.Len() != MaxPathDepth+1 || s.Tree.Get(path(levels(128))) == nil {
-		t.Errorf("the decoded tree has %d znodes, want %d", s.Tree.Len(), MaxPathDepth+1)
+		t.Errorf("the decoded tree has %d znodes, and the deepest exists = %t, want %d and true", s.Tree.Len(), s.Tree.Get(path(levels(128))) != nil, MaxPathDepth+1)
 	}
 }
 
@@ -247,7 +248,7 @@ func TestReadErrorIsNotCorruption(t *testing.T) {
 	}
 	for _, r := range []io.Reader{iotest.OneByteReader(bytes.NewReader(b)), iotest.DataErrReader(bytes.NewReader(b))} {
 		if _, err := DecodeState(r); err != nil {
-			t.Errorf("DecodeState() failed with short reads or an early EOF: %v", err)
+			t.Errorf("DecodeState(%T) = %v, want it to accept short reads and an EOF with the last bytes", r, err)
 		}
 	}
 }

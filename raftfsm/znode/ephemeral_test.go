@@ -34,10 +34,11 @@ func TestEphemeralsAreDeletedWithTheirSession(t *testing.T) {
 		"NodeDeleted /q/z killed", "NodeChildrenChanged /q", "SessionEnded killed",
 	)
 	if r.has("/p/a") || r.has("/q/z") || !r.has("/p/stays") || !r.has("/p/bob") || r.sessions.NumEphemerals() != 1 {
-		t.Errorf("the kill did not delete exactly ann's ephemerals; /p contains %q", names(r.tree.Children(path("/p"), "")))
+		t.Errorf("after the kill, /p contains %q, /q/z exists = %t and %d ephemerals remain, want bob and stays, false and 1",
+			names(r.tree.Children(path("/p"), "")), r.has("/q/z"), r.sessions.NumEphemerals())
 	}
 	if s := r.stat("/p"); s.Pzxid != r.Zxid() || s.NumChildren != 2 || s.Cversion != 5+3 {
-		t.Errorf("the parent's stat is %+v, want the kill's pzxid, 2 children and cversion 8", s)
+		t.Errorf("the parent's stat is %+v, want pzxid %d (the kill), 2 children and cversion 8", s, r.Zxid())
 	}
 	if got := pathsOf(r.sessions, bob); !slices.Equal(got, []string{"/p/bob"}) {
 		t.Errorf("the other session has %q, want /p/bob", got)
@@ -57,7 +58,7 @@ func TestEphemeralOwnershipAfterChangesByOtherCallers(t *testing.T) {
 	for _, set := range []func(){func() { r.do(put("/a", "nobody")) }, func() { r.doInSession("bob", set("/a", "bob")) }, func() { r.doInSession("ann", set("/a", "ann")) }} {
 		set()
 		if s := r.stat("/a"); s.EphemeralOwner != ann.String() {
-			t.Errorf("after a set, /a belongs to %q, want %s", s.EphemeralOwner, ann)
+			t.Errorf("after a set to %q, /a belongs to %q, want %s", r.tree.Get(path("/a")).Data(), s.EphemeralOwner, ann)
 		}
 	}
 	t.Log("a delete by another session removes the znode from its owner")

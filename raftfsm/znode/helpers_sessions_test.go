@@ -74,7 +74,8 @@ func (r *rig) wantTxnRejected(code Code, failed int, txn *Txn) *Result {
 	before, zxid := r.encoded(), r.Zxid()
 	res := r.Apply(r.validated(txn))
 	if res.Code != code || res.Failed != failed || res.Zxid != zxid {
-		r.Fatalf("Apply() = %s at op %d, zxid %d; want %s at op %d, zxid %d", res.Code, res.Failed, res.Zxid, code, failed, zxid)
+		r.Fatalf("Apply() = %s at op %d, zxid %d; want %s at op %d (%s of %s), zxid %d",
+			res.Code, res.Failed, res.Zxid, code, failed, txn.Ops[failed].Kind, txn.Ops[failed].Path, zxid)
 	}
 	if len(res.Ops) != len(txn.Ops) {
 		r.Errorf("Apply() returned %d results, want one for each of the %d ops", len(res.Ops), len(txn.Ops))
@@ -85,7 +86,7 @@ func (r *rig) wantTxnRejected(code Code, failed int, txn *Txn) *Result {
 		}
 	}
 	if string(before) != string(r.encoded()) {
-		r.Error("a refused transaction changed the state")
+		r.Errorf("the transaction that was rejected with %s at op %d changed the state", code, failed)
 	}
 	r.wantCounts()
 	return res

@@ -54,7 +54,7 @@ func (r *rig) do(ops ...Op) *Result {
 	r.Helper()
 	res := r.try(ops...)
 	if res.Code != OK || res.Failed != -1 || len(res.Ops) != len(ops) {
-		r.Fatalf("Apply() = %s at op %d, path %s, want ok", res.Code, res.Failed, res.Ops[max(res.Failed, 0)].Path)
+		r.Fatalf("Apply() = %s at op %d, path %s, with %d results, want ok with %d", res.Code, res.Failed, res.Ops[max(res.Failed, 0)].Path, len(res.Ops), len(ops))
 	}
 	return res
 }
@@ -65,13 +65,13 @@ func (r *rig) wantRejected(code Code, at string, ops ...Op) *Result {
 	before := r.encoded()
 	res := r.try(ops...)
 	if res.Failed != len(ops)-1 || res.Code != code {
-		r.Fatalf("Apply() = %s at op %d, want %s at op %d", res.Code, res.Failed, code, len(ops)-1)
+		r.Fatalf("Apply() = %s at op %d, want %s at op %d, path %s", res.Code, res.Failed, code, len(ops)-1, at)
 	}
 	if got := res.Ops[res.Failed].Path.String(); got != at {
 		r.Errorf("the rejection with %s has the path %s, want %s", code, got, at)
 	}
 	if !bytes.Equal(before, r.encoded()) {
-		r.Errorf("a refused transaction changed the state")
+		r.Errorf("the transaction that was rejected with %s at op %d, path %s, changed the state", code, res.Failed, at)
 	}
 	return res
 }
@@ -96,7 +96,7 @@ func encode(t testing.TB, s *State) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := s.Encode(&b); err != nil {
-		t.Fatalf("encode: %v", err)
+		t.Fatalf("Encode() = %v, want nil", err)
 	}
 	return b.Bytes()
 }
@@ -105,7 +105,7 @@ func decode(t testing.TB, b []byte) *State {
 	t.Helper()
 	s, err := DecodeState(bytes.NewReader(b))
 	if err != nil {
-		t.Fatalf("decode: %v", err)
+		t.Fatalf("DecodeState() failed: %v, want it to accept the snapshot", err)
 	}
 	return s
 }

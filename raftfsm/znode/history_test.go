@@ -52,7 +52,7 @@ func TestHistoryAfterEveryZxid(t *testing.T) {
 		i, _ := slices.BinarySearch(all, z+1)
 		for _, h := range []*History{&h, &again} {
 			if got := after(t, h, z); !slices.Equal(got, all[i:]) {
-				t.Fatalf("After(%d) yields %d records, want the last %d", z, len(got), len(all)-i)
+				t.Fatalf("After(%d), reloaded = %t, yields the zxids %v, want %v", z, h == &again, got, all[i:])
 			}
 		}
 	}
@@ -146,18 +146,20 @@ func checkHistory(t testing.TB, h *History) {
 	records, size, at := 0, 0, h.floor
 	for _, c := range append(slices.Clone(h.full), h.tail) {
 		if c.base != at {
-			t.Fatalf("a chunk begins at %d, the one before ends at %d", c.base, at)
+			t.Fatalf("a chunk begins at zxid %d, want %d, where the previous one ends", c.base, at)
 		}
 		records, size, at = records+c.records, size+len(c.b), c.last
 		if again := c; len(c.b) < 2*chunkBytes { // Reindexing a huge chunk is slow.
 			again.seekPoints = nil
 			if again.reindex(); !slices.Equal(again.seekPoints, c.seekPoints) || again.last != c.last || again.records != c.records {
-				t.Fatalf("a chunk has the seek points %v, but reindexing gives %v or other totals", c.seekPoints, again.seekPoints)
+				t.Fatalf("a chunk has the seek points %v, last zxid %d and %d records, but reindexing gives %v, %d and %d",
+					c.seekPoints, c.last, c.records, again.seekPoints, again.last, again.records)
 			}
 		}
 	}
 	if records != h.Len() || size != h.Bytes() || len(after(t, h, h.Floor())) != records {
-		t.Fatalf("the chunks hold %d records in %d bytes, but Len() = %d and Bytes() = %d", records, size, h.Len(), h.Bytes())
+		t.Fatalf("the chunks hold %d records in %d bytes, but Len() = %d, Bytes() = %d and After() yields %d records",
+			records, size, h.Len(), h.Bytes(), len(after(t, h, h.Floor())))
 	}
 	if h.Len() > MaxHistoryRecords || h.Bytes() > MaxHistoryBytes {
 		t.Fatalf("there are %d records of %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
@@ -188,7 +190,7 @@ func TestTheEventBufferEvictsAChunkAtTheRecordLimit(t *testing.T) {
 	}
 	checkHistory(t, &old)
 	if old.Len() != MaxHistoryRecords || old.Floor() != 0 {
-		t.Error("the eviction changed an earlier copy of the event buffer")
+		t.Errorf("after the eviction, an earlier copy of the event buffer has %d records and floor %d, want %d and 0", old.Len(), old.Floor(), MaxHistoryRecords)
 	}
 	for z := range Zxid(3 * chunkRecords) {
 		h.add(small(3*MaxHistoryRecords+z), &defaultRetention)
@@ -232,7 +234,7 @@ func TestLargeRecordsEvictEarlierOnesFromTheEventBuffer(t *testing.T) {
 	h.add(wide(6002, MaxHistoryBytes+2*LegacyPathBytes), &defaultRetention)
 	checkHistory(t, &h)
 	if h.Floor() != 6002 || h.Len() != 0 || h.Bytes() != 0 {
-		t.Errorf("an oversized record leaves %d records and floor %d, want 0 and 6002", h.Len(), h.Floor())
+		t.Errorf("an oversized record leaves %d records, %d bytes and floor %d, want 0, 0 and 6002", h.Len(), h.Bytes(), h.Floor())
 	}
 	h.add(small(6003), &defaultRetention)
 	checkHistory(t, &h)
@@ -262,7 +264,7 @@ func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 
 	r.Apply(transaction(slices.Repeat([]Op{set("/a/b", "")}, 10)))
 	if rec := r.last(); rec == nil || len(rec.Told) != 10*len(names) {
-		t.Fatal("the notifications of a transaction within the limit were not recorded")
+		t.Fatalf("a transaction within the limit has no record with all %d notifications (any record = %t)", 10*len(names), rec != nil)
 	}
 	txn := transaction(slices.Repeat([]Op{set("/a/b", "")}, LegacyTxnOps))
 	txn.Ops[0] = remove("/a/b")
@@ -272,7 +274,7 @@ func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	h := r.State().History
 	checkHistory(t, &h)
 	if h.Len() != 0 || h.Floor() != r.Zxid() {
-		t.Errorf("there are %d records, floor %d, want an empty event buffer at the current zxid", h.Len(), h.Floor())
+		t.Errorf("there are %d records, floor %d, want an empty event buffer with floor %d", h.Len(), h.Floor(), r.Zxid())
 	}
 	r.wantWatches(first, "persistent_recursive /", "persistent /a", "persistent /a/b")
 	if cap(r.record.Told) > maxRetainedTold {
@@ -346,17 +348,17 @@ func TestMachinesFromOneStateHaveIndependentEventBuffers(t *testing.T) {
 			h := m.State().History
 			checkHistory(t, &h)
 			if got := len(after(t, &h, s.Zxid)); got != chunkRecords+10 {
-				t.Fatalf("machine %d has %d records of its own, want %d", i, got, chunkRecords+10)
+				t.Fatalf("starting from %d records, machine %d has %d records of its own, want %d", begin, i, got, chunkRecords+10)
 			}
 			records, _ := h.After(s.Zxid)
 			for rec := range records {
 				if got, want := rec.Events[0].Path.String(), "/machine"+strings.Repeat("x", i); got != want {
-					t.Fatalf("machine %d has a record of %s, want %s", i, got, want)
+					t.Fatalf("starting from %d records, machine %d has a record of %s, want %s", begin, i, got, want)
 				}
 			}
 		}
 		if !bytes.Equal(encode(t, s), before) {
-			t.Error("the shared initial state changed")
+			t.Errorf("writes on the machines changed their shared initial state of %d records", begin)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func sourceState(t *testing.T, ids ...uint64) *State {
 	}
 	s := decode(t, encode(t, b.State()))
 	if err := s.Importable(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Importable() = %v for the source state, want nil", err)
 	}
 	return s
 }
@@ -51,13 +51,14 @@ func TestImportKeepsStatsAndSessions(t *testing.T) {
 	ended, opened := r.Import(sourceState(t))
 	r.wantReloadable()
 	if len(ended) != 1 || ended[0].Owner != early || len(opened) != 2 || opened[1].Timeout != 30_000 {
-		t.Fatalf("Import() ended %v and opened %v, want the early session ended and the two imported ones opened", ended, opened)
+		t.Fatalf("Import() ended %+v and opened %+v, want it to end %s and open two sessions, the second with a timeout of 30000 ms", ended, opened, early)
 	}
 	r.wantStat("/lock", Stat{Version: 4, Cversion: 12, Aversion: 1, Czxid: 2, Mzxid: 3, Pzxid: importedZxid, Ctime: 10, Mtime: 20, NumChildren: 2})
 	s := decode(t, r.encoded())
 	holder := s.Tree.Get(path("/lock/n5")).Owner()
 	if s.Sessions.ZooKeeperID(holder) != highSessionID || s.Sessions.ImportedOwner(highSessionID) != holder || s.Sessions.Imported(early) {
-		t.Errorf("the holder %s has the ID %#x, want it to map to and from highSessionID, and the early session not to count as imported", holder, s.Sessions.ZooKeeperID(holder))
+		t.Errorf("ZooKeeperID(holder) = %#x, ImportedOwner(highSessionID) = %s and Imported(early) = %t, want %#x, %s and false",
+			s.Sessions.ZooKeeperID(holder), s.Sessions.ImportedOwner(highSessionID), s.Sessions.Imported(early), uint64(highSessionID), holder)
 	}
 	if q, _ := s.Quotas.Get(path("/lock")); s.Quotas.Len() != 2 || q.Used != (Usage{3, 1}) {
 		t.Errorf("there are %d quotas, and that of /lock is %+v, want 2 quotas and a usage of 3 znodes and 1 byte", s.Quotas.Len(), q)

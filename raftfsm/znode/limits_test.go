@@ -100,7 +100,7 @@ func TestABackupBeyondTheLegacyLimitsRequiresVersion9(t *testing.T) {
 			t.Errorf("%s: the backup needs rules %d, want Version9Rules", name, plain.Rules)
 		}
 		if decode(t, encode(t, plain)).Digest() != plain.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
-			t.Errorf("%s: the state changed in a snapshot", name)
+			t.Errorf("%s: encoding and decoding changed the digest of the backup or of the full state", name)
 		}
 	}
 }

@@ -52,11 +52,12 @@ func TestLoad(t *testing.T) {
 		switch tt.want {
 		case LoadedNew, LoadedOver:
 			if r.Zxid() != before+1 || n.Data() != tt.op.Data || !n.Path().IsRoot() && (n.Mode() != tt.op.Mode || n.TTL() != tt.op.TTL) {
-				t.Errorf("%s is %s %q for %d ms, want the loaded values at a new zxid", tt.op.Path, n.Mode(), n.Data(), n.TTL())
+				t.Errorf("after the load, %s is %s %q with a TTL of %d ms at zxid %d, want %s %q, %d ms and zxid %d",
+					tt.op.Path, n.Mode(), n.Data(), n.TTL(), r.Zxid(), tt.op.Mode, tt.op.Data, tt.op.TTL, before+1)
 			}
 		default:
 			if r.Zxid() != before || n != was {
-				t.Errorf("the load changed %s, want no change", tt.op.Path)
+				t.Errorf("load of %s %s %q, replace %t: zxid %d, znode replaced = %t; want %d and false", tt.op.Path, tt.op.Mode, tt.op.Data, tt.op.Replace, r.Zxid(), n != was, before)
 			}
 		}
 	}
@@ -113,7 +114,7 @@ func TestRaiseIncreasesTheSequenceCounterButNeverLowersIt(t *testing.T) {
 	zxid = r.Zxid()
 	r.do(RaiseOp(path("/e"), 7), RaiseOp(path("/missing"), 7))
 	if r.Zxid() != zxid || r.tree.Get(path("/e")).Created() != 0 {
-		t.Error("raising a missing or ephemeral znode changed the state")
+		t.Errorf("after raising a missing and an ephemeral znode, the zxid is %d and the ephemeral's counter %d, want %d and 0", r.Zxid(), r.tree.Get(path("/e")).Created(), zxid)
 	}
 	r.do(RaiseOp(Root, 100))
 	r.wantNext("/n", "/n0000000100")
@@ -140,7 +141,7 @@ func TestTreeDeleteIsBounded(t *testing.T) {
 	}
 	r.wantRejected(TooLarge, "/0", DeleteTreeOp(path("/2")), DeleteTreeOp(path("/0")))
 	if got := r.do(DeleteTreeOp(path("/0"))).Ops[0].Deleted; got != MaxTreeDelete || r.has("/0") {
-		t.Errorf("deleted %d znodes, want all %d", got, MaxTreeDelete)
+		t.Errorf("the recursive delete removed %d znodes, and /0 exists = %t, want %d and false", got, r.has("/0"), MaxTreeDelete)
 	}
 	r.do(DeleteTreeOp(path("/2")))
 	if r.tree.Len() != 1+1+MaxTreeDelete {
@@ -209,7 +210,8 @@ func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	}
 	again := r.once("as many names as can be", list)
 	if got := slices.Collect(again.Ops[0].Names()); !again.Replayed || len(got) != count || !slices.Equal(got, slices.Collect(first.Ops[0].Names())) {
-		t.Errorf("the repeated listing has %d names and Replayed = %t, want a replay of the same %d", len(got), again.Replayed, count)
+		t.Errorf("the repeated listing has %d names, equal to the first = %t, and Replayed = %t, want %d, true and true",
+			len(got), slices.Equal(got, slices.Collect(first.Ops[0].Names())), again.Replayed, count)
 	}
 	r.do(createSequential("/dir/"))
 	if res := r.once("a name more", list); res.Code != TooLarge {
@@ -230,11 +232,11 @@ func TestTheLargestOutcomesCanBeDecoded(t *testing.T) {
 		txn.Ops = append(txn.Ops, createSequential("/n"), RaiseOp(Root, MaxCreated))
 	}
 	if res := r.applyOnce("numbers", txn); res.Code != OK {
-		t.Fatalf("Apply() = %s, want ok", res.Code)
+		t.Fatalf("the transaction with many large numbers = %s, want ok", res.Code)
 	}
 	wide := strings.Repeat("d", LegacyPathBytes-3)
 	if res := r.once("elsewhere", create("/"+wide+"/x")); res.Code != NoNode {
-		t.Fatalf("Apply() = %s, want NoNode", res.Code)
+		t.Fatalf("a create under a missing parent with a long path = %s, want NoNode", res.Code)
 	}
 	for _, b := range r.State().Outcomes.all() {
 		if len(b) > maxOneOutcomeBytes {

@@ -66,7 +66,7 @@ func (n tally) check(t *testing.T, property func(*rapid.T), least int, what ...s
 			return
 		}
 	}
-	t.Errorf("the cases %q occurred too rarely; counts: %v", what, n)
+	t.Errorf("the cases %q occurred too rarely, want each at least %d times; counts: %v", what, least, n)
 }
 
 // reread returns a machine loaded from a snapshot of m.
@@ -119,7 +119,7 @@ func TestMachineAgreesWithNaiveModel(t *testing.T) {
 			compareResult(t, res, model, txn)
 			coverage.note(m, res, txn)
 			if m.Digest() != recomputeDigest(m) {
-				t.Fatalf("after %+v, the digest differs from the recomputed one", txn)
+				t.Fatalf("after %+v, the digest is %s, want the recomputed %s", txn, m.Digest(), recomputeDigest(m))
 			}
 			second.Apply(txn)
 			if txn.Once != nil {

@@ -15,7 +15,7 @@ func compareResult(t *rapid.T, got *Result, model *naiveModel, txn *Txn) {
 	want := model.apply(txn)
 	if got.Code.String() != want.code || got.Failed != want.failed || int64(got.Zxid) != want.zxid || got.Replayed != want.replayed || got.Gone != want.gone ||
 		len(got.Ops) != len(want.ops) {
-		t.Fatalf("ended with %s at op %d of %d, zxid %d, replayed %t, gone %t; the model with %s at op %d of %d, zxid %d, replayed %t, gone %t", got.Code,
+		t.Fatalf("Apply() = %s at op %d of %d, zxid %d, replayed %t, gone %t; the model has %s at op %d of %d, zxid %d, replayed %t, gone %t", got.Code,
 			got.Failed, len(got.Ops), got.Zxid, got.Replayed, got.Gone, want.code, want.failed, len(want.ops), want.zxid, want.replayed, want.gone)
 	}
 	for i := range want.ops {
@@ -32,7 +32,7 @@ func compareResult(t *rapid.T, got *Result, model *naiveModel, txn *Txn) {
 
 func compareOp(t *rapid.T, i int, g *OpResult, w *modelResult, op *Op) {
 	if g.Code.String() != w.code || g.Created != w.created || g.Deleted != w.deleted || g.Loaded != w.loaded || g.Seal != w.seal {
-		t.Fatalf("op %d, %s: %+v; the model %+v", i, op.Kind, g, w)
+		t.Fatalf("op %d, %s, returned %+v, but the model has %+v", i, op.Kind, g, w)
 	}
 	if w.at != "" && g.Path.String() != w.at {
 		t.Fatalf("op %d: %s arose at %s, but in the model at %s", i, g.Code, g.Path, w.at)
@@ -49,7 +49,7 @@ func compareOp(t *rapid.T, i int, g *OpResult, w *modelResult, op *Op) {
 	mode, ttl := g.Mode()
 	wantMode, wantTTL := w.node.mode()
 	if g.Where().String() != w.path || g.Stat() != w.stat || mode != wantMode || ttl != wantTTL {
-		t.Fatalf("op %d: %s %+v %s %d\nthe model: %s %+v %s %d", i, g.Where(), g.Stat(), mode, ttl, w.path, w.stat, wantMode, wantTTL)
+		t.Fatalf("op %d returned %s with stat %+v, mode %s and TTL %d\nthe model has %s with stat %+v, mode %s and TTL %d", i, g.Where(), g.Stat(), mode, ttl, w.path, w.stat, wantMode, wantTTL)
 	}
 	if g.Code == OK && op.Kind == Get && g.Data() != w.node.data || g.Znode != nil && g.Znode.Data() != w.node.data {
 		t.Fatalf("op %d: the data is %q, but the model has %q", i, g.Data(), w.node.data)
@@ -86,7 +86,7 @@ func compareOutcomes(t *rapid.T, m *Machine, model *naiveModel) {
 		want = append(want, modelOutcome{key: o.key, zxid: o.zxid, due: o.due, owner: o.owner})
 	}
 	if !reflect.DeepEqual(got, want) || s.Outcomes.Len() != len(got) || s.Outcomes.Bytes() != size {
-		t.Fatalf("%d outcomes of %d bytes are kept: %+v\nthe model: %+v", s.Outcomes.Len(), s.Outcomes.Bytes(), got, want)
+		t.Fatalf("Len() = %d, Bytes() = %d and the outcomes are %+v\nwant %d, %d and the model's %+v", s.Outcomes.Len(), s.Outcomes.Bytes(), got, len(want), size, want)
 	}
 	for k, o := range last {
 		if found, ok := m.outcomes.find(k); !ok || !reflect.DeepEqual(found, o) {
@@ -117,7 +117,7 @@ func compareTree(t *rapid.T, s *State, model *naiveModel) {
 	for _, p := range all {
 		n := s.Tree.Get(path(p))
 		if n == nil || n.Data() != model.nodes[p].data || n.Type().String() != model.nodes[p].valueType || n.Stat() != model.stat(p) || modelACL(n.ACL()) != model.nodes[p].acl {
-			t.Fatalf("%s is %+v, but the model has %+v", p, n, model.stat(p))
+			t.Fatalf("%s is %+v, but the model has %+v with the stat %+v", p, n, model.nodes[p], model.stat(p))
 		}
 		want := model.children(p)
 		after := rapid.SampledFrom(append([]string{"", "a!", "b"}, want...)).Draw(t, "after")
@@ -155,24 +155,25 @@ func pathsIn(nodes iter.Seq[*Znode]) (paths []string) {
 func rapidEncode(t *rapid.T, s *State) []byte {
 	var b bytes.Buffer
 	if err := s.Encode(&b); err != nil {
-		t.Fatalf("encode: %v", err)
+		t.Fatalf("Encode() = %v, want nil", err)
 	}
 	return b.Bytes()
 }
 
 func compareSessions(t *rapid.T, s *Sessions, model *naiveModel) {
 	if s.Len() != len(model.sessions) || s.ended.Len() != len(model.ended) || len(s.tombstones) != len(model.ended) {
-		t.Fatalf("%d sessions, %d ended; the model has %d, %d", s.Len(), len(s.tombstones), len(model.sessions), len(model.ended))
+		t.Fatalf("there are %d live sessions, %d ended sessions and %d tombstones, but the model has %d live and %d ended sessions",
+			s.Len(), s.ended.Len(), len(s.tombstones), len(model.sessions), len(model.ended))
 	}
 	ephemerals, watches := 0, map[modelWatch]bool{}
 	for k, want := range model.sessions {
 		o := Owner(want.owner)
 		got := s.ByKey(k)
 		if got == nil || *got != (Session{Key: k, Owner: o, Timeout: want.timeout, Opened: want.opened, Used: Zxid(want.used), Label: Label{}}) || s.Get(o) != got || s.EndedByKey(k) != nil {
-			t.Fatalf("session %s is %+v, but the model has %+v", o, got, want)
+			t.Fatalf("session %s is %+v by key and %+v by owner, with the tombstone %+v; want the model's %+v for both, and no tombstone", o, got, s.Get(o), s.EndedByKey(k), want)
 		}
 		if got, want := pathsOf(s, o), model.ephemerals(want.owner); !slices.Equal(got, want) {
-			t.Fatalf("session %s has %q, but the model has %q", o, got, want)
+			t.Fatalf("session %s has the ephemerals %q, but the model has %q", o, got, want)
 		}
 		ephemerals += len(pathsOf(s, o))
 		for w := range s.Watches(o) {
@@ -193,13 +194,15 @@ func compareSessions(t *rapid.T, s *Sessions, model *naiveModel) {
 		}
 	}
 	if n := len(model.watches); len(watches) != n || at != n || s.NumWatches() != n || s.byPath.Len() != n || s.NumEphemerals() != ephemerals {
-		t.Fatalf("%d watches, %d at their paths, the model %d; %d ephemerals of %d", len(watches), at, n, ephemerals, s.NumEphemerals())
+		t.Fatalf("Watches() yields %d watches, WatchesAt() %d, NumWatches() = %d and byPath has %d, want %d each; NumEphemerals() = %d, want %d",
+			len(watches), at, s.NumWatches(), s.byPath.Len(), n, s.NumEphemerals(), ephemerals)
 	}
 	for i, want := range model.ended {
 		got := s.Ended(Owner(want.owner))
 		if got == nil || got != s.tombstones[i] || got != s.EndedByKey(want.key) || s.ByKey(want.key) != nil ||
 			got.Reason.String() != want.reason || int64(got.Zxid) != want.zxid || got.Time != want.time {
-			t.Fatalf("ended session %d is %+v, but the model has %+v", want.owner, got, want)
+			t.Fatalf("ended session %d is %+v by owner, %+v by key and %+v in the tombstone list, and live = %t; want the model's %+v for each, and false",
+				want.owner, got, s.EndedByKey(want.key), s.tombstones[i], s.ByKey(want.key) != nil, want)
 		}
 	}
 }
@@ -221,7 +224,7 @@ func compareHistory(t *rapid.T, h *History, model *naiveModel) {
 	}
 	for rec := range records {
 		if len(want) == 0 {
-			t.Fatalf("there is a record of %d, but the model has none", rec.Zxid)
+			t.Fatalf("the event buffer has a record of zxid %d, but the model has none", rec.Zxid)
 		}
 		got := modelRecord{zxid: int64(rec.Zxid)}
 		for _, e := range rec.Events {
@@ -231,11 +234,11 @@ func compareHistory(t *rapid.T, h *History, model *naiveModel) {
 			got.notified = append(got.notified, modelNotification{int64(notified.Owner), int64(notified.Event)})
 		}
 		if !reflect.DeepEqual(got, want[0]) {
-			t.Fatalf("after %d: %+v\nthe model: %+v", after, got, want[0])
+			t.Fatalf("After(%d) yields the record %+v\nthe model has %+v", after, got, want[0])
 		}
 		want = want[1:]
 	}
 	if len(want) > 0 {
-		t.Fatalf("after %d there is no record of %d", after, want[0].zxid)
+		t.Fatalf("After(%d) lacks the model's record of zxid %d", after, want[0].zxid)
 	}
 }

@@ -32,7 +32,7 @@ func TestDeleteUpdateConflict(t *testing.T) {
 	r.do(createWith("/multi", "old"))
 	r.wantRejected(NoNode, "/multi", remove("/multi", version(0)), set("/multi", "x", version(0)))
 	if n := r.tree.Get(path("/multi")); n == nil || n.Data() != "old" {
-		t.Errorf("the znode is %v, want its original data", n)
+		t.Errorf("the znode is %+v, want the data \"old\"", n)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestReadsSeeTheOpsBefore(t *testing.T) {
 		}
 	}
 	if res.Ops[7].Found() || !res.Ops[9].Found() || res.Ops[9].Stat().Czxid != 2 {
-		t.Errorf("Exists(/a/x) = %t and then %t, want false and then true with czxid 2", res.Ops[7].Found(), res.Ops[9].Found())
+		t.Errorf("Exists(/a/x) found %+v and then %+v, want no znode and then one with czxid 2", res.Ops[7].Znode, res.Ops[9].Znode)
 	}
 
 	t.Log("reading a missing znode fails the transaction, except with Exists")
@@ -96,7 +96,7 @@ func TestReadsSeeTheOpsBefore(t *testing.T) {
 	before, zxid := r.encoded(), r.Zxid()
 	r.do(ExistsOp(path("/b")), GetOp(path("/a")), ChildrenOp(Root), CheckSessionOp(r.open("ann")))
 	if r.Zxid() != zxid+1 || bytes.Equal(before, r.encoded()) {
-		t.Errorf("zxid = %d after opening a session and reading, want %d and a changed state", r.Zxid(), zxid+1)
+		t.Errorf("after opening a session and reading, zxid = %d and state changed = %t, want %d and true", r.Zxid(), !bytes.Equal(before, r.encoded()), zxid+1)
 	}
 	zxid = r.Zxid()
 	if res := r.do(GetOp(path("/a"))); r.Zxid() != zxid || res.Zxid != zxid {
@@ -121,7 +121,7 @@ func TestReadChildrenDoNotChange(t *testing.T) {
 	for _, res := range []*Result{again, r.once("k", create("/a"), create("/a/1"), create("/a/2"), ChildrenOp(path("/a")))} {
 		for name := range res.Ops[3].Names() {
 			if name != "1" {
-				t.Errorf("the first child is %q, want \"1\"", name)
+				t.Errorf("with Replayed = %t, the first child is %q, want \"1\"", res.Replayed, name)
 			}
 			break // The iterator must support stopping early.
 		}

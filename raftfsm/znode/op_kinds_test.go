@@ -212,6 +212,6 @@ func TestFingerprint(t *testing.T) {
 	}
 	x, y := NewOnce("x", transaction([]Op{create("/a")})), NewOnce("y", transaction([]Op{create("/a")}))
 	if x.Key == y.Key || x.Print != y.Print || seen[x.Print] != "create" {
-		t.Errorf("NewOnce() with two keys = %v and %v, want different keys and the same fingerprint", x, y)
+		t.Errorf("NewOnce() with two keys = %v and %v, want different keys and the fingerprint of the create for both", x, y)
 	}
 }

@@ -20,7 +20,7 @@ func TestModeNamesAndProperties(t *testing.T) {
 		{PersistentSequentialWithTTL, "persistent_sequential_with_ttl", true, true},
 	} {
 		if m, ok := ParseMode(tt.name); !ok || m != tt.mode {
-			t.Errorf("ParseMode(%q) = %v, %t, want that mode", tt.name, m, ok)
+			t.Errorf("ParseMode(%q) = %v, %t, want %v, true", tt.name, m, ok, tt.mode)
 		}
 		m := tt.mode
 		if m.String() != tt.name || m.Sequential() != tt.sequential || m.HasTTL() != tt.ttl {

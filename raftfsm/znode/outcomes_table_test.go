@@ -84,7 +84,7 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 				}
 				for i := range 40 {
 					if !r.onceAs(pair.modest, fmt.Sprint("order ", i), createSequential("/order-")).Replayed {
-						t.Fatalf("order %d was applied twice", i)
+						t.Fatalf("the retry of order %d after another client's flood was applied again, want a replay", i)
 					}
 				}
 				if !r.onceAs(pair.flood(299), "flood 299", op).Replayed || r.onceAs(pair.flood(0), "flood 0", op).Replayed {
@@ -123,7 +123,7 @@ func TestOutcomesSurviveTheUpgradeToClientQueues(t *testing.T) {
 	r.Machine = FromState(decode(t, r.encoded()))
 	for _, key := range []string{"old", "new"} {
 		if !r.onceAs(pay, key, createSequential("/order-")).Replayed {
-			t.Errorf("the %s outcome was lost", key)
+			t.Errorf("a retry with the key %q was not replayed after the upgrade, a flood and a reload", key)
 		}
 	}
 	for range 2 {
@@ -227,6 +227,6 @@ func wantOutcomes(t *rapid.T, o *Outcomes, want []listedOutcome) {
 		i++
 	}
 	if i != len(want) || o.Len() != i || !o.intact() {
-		t.Fatalf("the view yields %d outcomes and counts %d, want %d and correct totals", i, o.Len(), len(want))
+		t.Fatalf("the view yields %d outcomes, Len() = %d and intact() = %t, want %d outcomes and true", i, o.Len(), o.intact(), len(want))
 	}
 }

@@ -40,7 +40,7 @@ func TestRetryWithAnIdempotencyKeyReplaysTheFirstResult(t *testing.T) {
 	r.do(create("/q"))
 	first := r.at(1000).onceInSession("ann", "k", createSequential("/q/n-"), createEphemeral("/e"), set("/q", "x"))
 	if first.Code != OK || first.Replayed || first.Zxid != 3 || first.Session == nil || first.Session.Used != 3 {
-		t.Fatalf("the first attempt = %+v, want it applied at zxid 3, renewing the session", first)
+		t.Fatalf("the first attempt = %+v with the session %+v, want it applied at zxid 3, and the session last used at zxid 3", first, first.Session)
 	}
 	r.do(set("/q", "y"))
 	r.do(create("/q/later"), remove("/q/n-0000000000"))
@@ -63,7 +63,7 @@ func TestRejectionsAreStoredAndReplayed(t *testing.T) {
 	before := tree()
 	first := r.once("k", createSequential("/n"), create("/a"), create("/b"))
 	if first.Code != NodeExists || first.Failed != 1 || first.Zxid != 2 || r.Zxid() != 2 || r.last() != nil {
-		t.Fatalf("the first attempt = %+v, want NodeExists at op 1, zxid 2 and no events", first)
+		t.Fatalf("the first attempt = %+v, and the machine has zxid %d and the record %+v, want NodeExists at op 1, zxid 2 for both, and no record", first, r.Zxid(), r.last())
 	}
 	if !bytes.Equal(before, tree()) {
 		t.Error("the rejected transaction changed the tree")
@@ -80,7 +80,7 @@ func TestRejectionsAreStoredAndReplayed(t *testing.T) {
 		first := r.applyOnce("for "+txn.Ops[0].Path.String(), txn)
 		again := r.Apply(txn)
 		if r.wantReplay(first, again, r.encoded()); again.Ops[0].Path != first.Ops[0].Path || again.Code == OK {
-			t.Errorf("the replay has the path %s, want a rejection at %s", again.Ops[0].Path, first.Ops[0].Path)
+			t.Errorf("the replay = %s at %s, want a rejection at %s", again.Code, again.Ops[0].Path, first.Ops[0].Path)
 		}
 	}
 	r.wantNext("/n", "/n0000000001")
@@ -105,7 +105,7 @@ func TestReusingAKeyForAnotherTransactionIsRejected(t *testing.T) {
 	} {
 		res := r.applyOnce("k", txn)
 		if res.Code != IdempotencyMismatch || res.Failed != 0 || res.Replayed || res.Zxid != zxid || len(res.Ops) != len(txn.Ops) {
-			t.Errorf("Apply(%v) = %+v, want IdempotencyMismatch at op 0 and no new zxid", txn.Ops, res)
+			t.Errorf("Apply(%v) = %+v, want IdempotencyMismatch at op 0 and the unchanged zxid %d", txn.Ops, res, zxid)
 		}
 	}
 	if !bytes.Equal(before, r.encoded()) {
@@ -125,10 +125,10 @@ func TestSessionIsOpenedOnce(t *testing.T) {
 	again := ask("another id", Seal{9})
 	r.wantReplay(first, again, r.encoded())
 	if s := again.Ops[0].Session; again.Ops[0].Seal != goldenSeal || s.Key != key("ann") || s.Owner != 1 || s.Timeout != 10_000 || s.Opened != 1000 {
-		t.Errorf("the replay = %+v, want the first session and its seal", again.Ops[0])
+		t.Errorf("the replay returned the session %+v and the seal %v, want %+v and %v", s, again.Ops[0].Seal, first.Ops[0].Session, goldenSeal)
 	}
 	if r.sessions.Len() != 1 || r.sessions.ByKey(key("another id")) != nil {
-		t.Errorf("there are %d sessions, want only the first", r.sessions.Len())
+		t.Errorf("there are %d sessions, and the retry's ID maps to %+v, want only the first session", r.sessions.Len(), r.sessions.ByKey(key("another id")))
 	}
 }
 
@@ -149,7 +149,7 @@ func TestOutcomesExpireUnlessTheirSessionIsAlive(t *testing.T) {
 	}
 	r.at(1000 + OutcomeTime + 1)
 	if r.State().Outcomes.Len() != 3 {
-		t.Fatal("an outcome was evicted although no new one was stored")
+		t.Fatalf("%d outcomes are stored, want all 3 until a new one evicts the expired one", r.State().Outcomes.Len())
 	}
 	if res := r.once("nobody's", create("/a")); res.Replayed || res.Code != NodeExists {
 		t.Errorf("a retry after the expiry = %+v, want NodeExists without a replay", res)
@@ -253,7 +253,7 @@ func TestTheOldestOutcomesAreEvictedBeyondMaxOutcomeBytes(t *testing.T) {
 	}
 	o := r.State().Outcomes
 	if o.Bytes() > MaxOutcomeBytes || o.Bytes() < MaxOutcomeBytes-one || o.Len() >= n {
-		t.Errorf("%d outcomes of %d bytes are kept, want them trimmed to just below MaxOutcomeBytes", o.Len(), o.Bytes())
+		t.Errorf("%d outcomes of %d bytes are kept, want fewer than %d, of %d to %d bytes", o.Len(), o.Bytes(), n, MaxOutcomeBytes-one, MaxOutcomeBytes)
 	}
 	if res := read(n - 1); !res.Replayed || len(res.Ops[0].Data()) != MaxKeptReadBytes-1000 {
 		t.Error("the newest outcome was not replayed with its data")

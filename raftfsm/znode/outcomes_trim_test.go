@@ -73,7 +73,7 @@ func TestEventBufferEvictionIsDeterministic(t *testing.T) {
 	coverage.check(t, property, 5, "evicted", "restored")
 	for _, s := range states {
 		if s.History.Floor() != 0 {
-			t.Error("an eviction changed the shared initial state")
+			t.Errorf("after the evictions, a shared initial state has the floor %d, want 0", s.History.Floor())
 		}
 	}
 }

@@ -99,7 +99,7 @@ func TestAPathReportsItsParentNameAndDepth(t *testing.T) {
 func TestZeroPathIsTheRoot(t *testing.T) {
 	var p Path
 	if !p.IsRoot() || p.String() != "/" || p.Parent().String() != "/" || p.Name() != "" || p.Depth() != 0 {
-		t.Errorf("the zero path is %q, want it to behave like the root", p)
+		t.Errorf("the zero path is %q with IsRoot() = %t, parent %q, name %q and depth %d, want it to behave like the root", p, p.IsRoot(), p.Parent(), p.Name(), p.Depth())
 	}
 	if got := p.Child("a").String(); got != "/a" {
 		t.Errorf("a child of the zero path is %s, want /a", got)
@@ -125,7 +125,7 @@ func TestParsePrefix(t *testing.T) {
 			continue
 		}
 		if p.String() != tt.in || p.Parent().String() != tt.parent || p.Numbered(0).String() != tt.first {
-			t.Errorf("prefix %.40q: parent %.40q, first name %.60q, want %.40q and %.60q", p, p.Parent(), p.Numbered(0), tt.parent, tt.first)
+			t.Errorf("ParsePrefix() = %.40q with parent %.40q and first name %.60q, want %.40q, %.40q and %.60q", p, p.Parent(), p.Numbered(0), tt.in, tt.parent, tt.first)
 		}
 		if _, err := ParsePath(p.Numbered(1<<64 - 1).String()); err != nil {
 			t.Errorf("prefix %.40q is invalid with the largest sequence number: %v", tt.in, err)
@@ -178,7 +178,7 @@ func FuzzParsePath(f *testing.F) {
 			t.Errorf("the name of %q is %q, want a nonempty name without a slash", s, p.Name())
 		}
 		if p.Parent().Child(p.Name()) != p || p.Parent().Depth() != p.Depth()-1 || p.Depth() > MaxPathDepth {
-			t.Errorf("%q is not a child of its parent %q", s, p.Parent())
+			t.Errorf("%q at depth %d has the parent %q at depth %d, want a direct child of that parent, at most %d deep", s, p.Depth(), p.Parent(), p.Parent().Depth(), MaxPathDepth)
 		}
 	})
 }

@@ -128,7 +128,7 @@ func (q *quotaModel) write() {
 	case got.Code == QuotaExceeded && got.Ops[got.Failed].Limit == SizeLimit:
 		// Watches that the transaction fires are removed after the check, so they still count.
 		if after.Sessions = before.Sessions; naiveSize(after) <= max(naiveSize(before), before.Settings.QuotaBytes) {
-			q.Fatalf("%+v was rejected although it fits", txn.Ops)
+			q.Fatalf("%+v was rejected although it fits: it takes the state from %d to %d bytes, and the limit is %d", txn.Ops, naiveSize(before), naiveSize(after), before.Settings.QuotaBytes)
 		}
 		q.outcomes["size"]++
 	case got.Code == OK && growsTooLarge && !hasEphemeral && !writesEphemeral:

@@ -67,7 +67,7 @@ func TestQuotasChargeLongPathsAndACLs(t *testing.T) {
 	} {
 		r.do(step.op)
 		if got := r.quotaUsage("/t").Bytes; got != step.want {
-			t.Fatalf("usage after %s = %d bytes, want %d", step.op.Kind, got, step.want)
+			t.Fatalf("usage after %s of a path of %d bytes = %d bytes, want %d", step.op.Kind, len(step.op.Path.String()), got, step.want)
 		}
 	}
 	r.wantRejected(QuotaExceeded, "/t", SetACLOp(path(ordinary+"x"), longACL(t)))
@@ -86,7 +86,7 @@ func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	r.do(create("/q"), create(long), create(long+"2"))
 	r.wantRejected(QuotaExceeded, "/q", claimOp(long+"/taken"))
 	if got := r.quotaUsage("/q"); got != (Usage{3, 0}) {
-		t.Fatalf("usage under Version8Rules = %+v, want no bytes", got)
+		t.Fatalf("usage under Version8Rules = %+v, want 3 znodes and 0 bytes", got)
 	}
 	backup := decode(t, r.encoded())
 	restarted, restored := &rig{t, FromState(backup)}, limitedRig(t, 1<<30)
@@ -94,17 +94,18 @@ func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	r.SetRules(Version9Rules)
 	restarted.SetRules(Version9Rules)
 	if r.Digest() != restarted.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
-		t.Error("the digest after the change of rules depends on a restart")
+		t.Errorf("after the change of rules, the digest is %s, but %s with a restart before it and %s with one after it; want all equal",
+			r.Digest(), restarted.Digest(), decode(t, r.encoded()).Digest())
 	}
 	for _, r := range []*rig{r, restored} {
 		if got, root := r.quotaUsage("/q"), r.quotaUsage("/"); got != (Usage{3, 6001}) || root != (Usage{4, 6001}) {
-			t.Fatalf("usage under Version9Rules = %+v and %+v at the root, want 6001 bytes", got, root)
+			t.Fatalf("restored = %t: usage under Version9Rules = %+v at /q and %+v at the root, want 3 and 4 znodes, with 6001 bytes each", r == restored, got, root)
 		}
 		r.wantRejected(QuotaExceeded, "/q", set("/q", "x"))
 		r.do(claimOp(long + "/taken"))
 		r.do(DeleteTreeOp(path(long)), remove(long+"2"))
 		if got := r.quotaUsage("/q"); got != (Usage{1, 0}) {
-			t.Errorf("usage after the deletes = %+v, want one empty znode", got)
+			t.Errorf("restored = %t: usage after the deletes = %+v, want one empty znode", r == restored, got)
 		}
 	}
 }

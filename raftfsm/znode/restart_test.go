@@ -106,7 +106,7 @@ func (r *restartRun) step() {
 	}
 	a, b := r.machine, r.restarted
 	if a.Digest() != b.Digest() || a.versions.bytes != b.versions.bytes || a.liveBytes() != b.liveBytes() {
-		r.Fatalf("after a restart, the digest is %s and the sizes are %d and %v; want %s, %d and %v",
+		r.Fatalf("after a restart, the digest is %s, the live data has %d bytes and the version pools %v bytes; want %s, %d and %v",
 			b.Digest(), b.liveBytes(), b.versions.bytes, a.Digest(), a.liveBytes(), a.versions.bytes)
 	}
 	if !holdingsAreCurrent(a.sessions) {
@@ -196,7 +196,7 @@ func (r *restartRun) restart() {
 	loaded := decode(r, encoded)
 	for _, s := range []*State{want, got, loaded} {
 		if err := s.Verify(func() bool { return true }); err != nil {
-			r.Fatal(err)
+			r.Fatalf("Verify() of the %s state = %v, want nil", map[*State]string{want: "original", got: "restarted", loaded: "decoded"}[s], err)
 		}
 	}
 	if loaded.Digest() != want.Digest() {

@@ -21,7 +21,7 @@ func TestZxidsAfterARestoreExceedAllThatWereIssued(t *testing.T) {
 		if r.at(now); backups != nil {
 			r.Restore(pick(rng, backups...))
 			if r.Zxid() <= highest || r.Zxid() >= 1<<53 {
-				t.Fatalf("the restore continues at zxid %d, but %d was issued", r.Zxid(), highest)
+				t.Fatalf("the restore continues at zxid %d, want it above the highest issued zxid, %d, and below 2^53", r.Zxid(), highest)
 			}
 		}
 		for i := range rng.IntN(20) {
@@ -52,7 +52,7 @@ func TestAccessDroppedByListsThePoliciesAccountsAndQuotasThatARestoreWouldSkip(t
 		r := accountRig(t)
 		for _, op := range ops {
 			if code := r.Apply(&Txn{Who: superuser, Ops: []Op{op}}).Code; code != OK {
-				t.Fatalf("Apply() = %s, want ok", code)
+				t.Fatalf("%s of %s = %s, want ok", op.Kind, op.Path, code)
 			}
 		}
 		return r.State()

@@ -23,7 +23,7 @@ func (r *rig) wantConsistent() {
 		r.Error("the state changed in a round trip")
 	}
 	if s.Digest() != r.Digest() || recomputeDigest(r.Machine) != r.Digest() {
-		r.Error("the decoded or recomputed digest differs from the machine's")
+		r.Errorf("the decoded digest is %s and the recomputed one %s, want the machine's %s", s.Digest(), recomputeDigest(r.Machine), r.Digest())
 	}
 	r.wantCounts()
 }
@@ -54,7 +54,8 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 	}
 	z := backup.Zxid + 1
 	if r.Zxid() != z || r.State().Time != backup.Time || r.has("/gone") || r.has("/b/ann") || r.has("/b/bob") {
-		t.Errorf("restored to zxid %d at time %d, want %d at %d and only the backup's persistent znodes", r.Zxid(), r.State().Time, z, backup.Time)
+		t.Errorf("restored to zxid %d at time %d with the znodes %q, want %d at %d and only the backup's persistent znodes",
+			r.Zxid(), r.State().Time, pathsIn(r.tree.All()), z, backup.Time)
 	}
 	for n := range backup.Tree.All() {
 		switch p := n.Path().String(); {
@@ -69,7 +70,8 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 	}
 	s := r.State()
 	if s.History.Floor() != z || s.History.Len() != 0 || s.History.Restored() != z || s.Outcomes.Len() != 0 || s.Format() != 4 {
-		t.Errorf("history = %+v, want it empty and restored at %d, in format 4 and without outcomes", s.History, z)
+		t.Errorf("the event buffer has %d records, floor %d and Restored() = %d, and the state has %d outcomes and format %d; want 0, %d, %d, 0 and 4",
+			s.History.Len(), s.History.Floor(), s.History.Restored(), s.Outcomes.Len(), s.Format(), z, z)
 	}
 	if s.Sessions.Len()+s.Sessions.NumEphemerals()+s.Sessions.NumWatches()+len(s.Sessions.tombstones) != 0 {
 		t.Errorf("the restore kept %d sessions, %d ephemerals, %d watches and %d tombstones, want none", s.Sessions.Len(), s.Sessions.NumEphemerals(), s.Sessions.NumWatches(), len(s.Sessions.tombstones))
@@ -94,10 +96,11 @@ func TestRestoreOverALaterStateInvalidatesChangedZnodes(t *testing.T) {
 	ended := r.Restore(backup)
 	z := r.Zxid()
 	if len(ended) != 2 || ended[0].Owner != ann || z <= backup.Zxid+1 {
-		t.Errorf("%d sessions ended, zxid %d, want both sessions and a zxid above %d", len(ended), z, backup.Zxid+1)
+		t.Errorf("Restore() ended %+v at zxid %d, want two sessions, starting with %s, and a zxid above %d", ended, z, ann, backup.Zxid+1)
 	}
 	if r.has("/later") || !r.has("/b/c") || r.tree.Get(path("/a")).Data() != "kept" {
-		t.Error("the restored tree differs from the backup")
+		t.Errorf("after the restore, /later exists = %t, /b/c exists = %t and /a is %+v, want false, true and the data \"kept\"",
+			r.has("/later"), r.has("/b/c"), r.tree.Get(path("/a")))
 	}
 	r.wantStat("/b/n-0000000004", kept)
 	for _, p := range []string{"/", "/a", "/b", "/b/c"} {
@@ -141,7 +144,7 @@ func TestRestoreNeverMovesTimeBack(t *testing.T) {
 		}
 		r.do(create("/b"))
 		if got := r.stat("/b").Ctime; got != c.want {
-			t.Errorf("ctime after the restore = %d, want %d", got, c.want)
+			t.Errorf("ctime after restoring a backup from %d = %d, want %d", c.then, got, c.want)
 		}
 	}
 }
@@ -151,7 +154,7 @@ func TestStateAboveMaxRestoredZxidIsNotRestorable(t *testing.T) {
 		s := newRig(t).State()
 		s.Zxid = zxid
 		if err := s.Restorable(); (err == nil) != ok || err != nil && !errors.Is(err, ErrNotRestorable) {
-			t.Errorf("zxid %d: Restorable() = %v, want restorable = %t", zxid, err, ok)
+			t.Errorf("zxid %d: Restorable() = %v, want restorable = %t, with ErrNotRestorable as the only error", zxid, err, ok)
 		}
 	}
 }
@@ -205,7 +208,8 @@ func TestRestoresOfManyStates(t *testing.T) {
 			}
 			r.Restore(backup)
 			if r.Zxid() <= before || r.Zxid() <= backup.Zxid || r.tree.Len() != backup.Tree.Len()-backup.Sessions.NumEphemerals() {
-				t.Fatalf("seed %d: zxid %d after %d, %d znodes of %d, want a higher zxid and the backup's znodes without ephemerals", seed, r.Zxid(), before, r.tree.Len(), backup.Tree.Len())
+				t.Fatalf("seed %d: the restore left zxid %d and %d znodes, want a zxid above the machine's %d and the backup's %d, and %d znodes",
+					seed, r.Zxid(), r.tree.Len(), before, backup.Zxid, backup.Tree.Len()-backup.Sessions.NumEphemerals())
 			}
 			r.wantConsistent()
 		}
@@ -232,7 +236,7 @@ func TestTheRestoreIsInTheEncoding(t *testing.T) {
 	r.do(create("/after"))
 	b := r.encoded()
 	if s := decode(t, b); s.History.Restored() != z || b[len(stateMagic)] != formatRestored {
-		t.Errorf("Restored() = %d, want %d in formatRestored", s.History.Restored(), z)
+		t.Errorf("Restored() = %d in format %d, want %d in format %d", s.History.Restored(), b[len(stateMagic)], z, formatRestored)
 	}
 	r.history.restored = r.history.floor + 1
 	wantCorrupt(t, r.encoded(), "a history from before the restore")
@@ -298,7 +302,8 @@ func TestStateFormatFourIsWritten(t *testing.T) {
 		t.Errorf("the state is written as\n%s\nand not as the golden file says\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	if s := decode(t, want); s.History.Restored() != r.Zxid()-1 || s.Sessions.Len() > 0 || s.Sessions.EndedByKey(key("ann")) == nil {
-		t.Errorf("restored at %d, zxid %d, want a restore at the previous zxid that ended all sessions", s.History.Restored(), s.Zxid)
+		t.Errorf("the golden file has Restored() = %d, %d live sessions and the tombstone %+v for ann, want %d, 0 and a tombstone",
+			s.History.Restored(), s.Sessions.Len(), s.Sessions.EndedByKey(key("ann")), r.Zxid()-1)
 	}
 }
 
@@ -366,11 +371,12 @@ func newestMachine(now int64, ops ...Op) *Machine {
 	return m
 }
 
+// Seed loads initial data into a new state. An ACL that was set on the root beforehand stays in effect.
 func TestSeedKeepsTheACLOfTheRoot(t *testing.T) {
 	readOnly, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
 	m := newestMachine(1, SetACLOp(Root, readOnly))
 	if _, ok := m.Seed(newestMachine(1, put("/a", "first")).State()); !ok || m.Apply(transaction([]Op{create("/b")})).Code != NoAuth {
-		t.Errorf("Seed() returned %t, and left the root with the ACL %v, want true and the read-only ACL", ok, m.tree.Get(Root).ACL())
+		t.Errorf("Seed() returned %t and left the root with the ACL %q, want true and a read-only ACL that rejects a create with NoAuth", ok, modelACL(m.tree.Get(Root).ACL()))
 	}
 }
 
@@ -385,7 +391,7 @@ func TestSeedAppliesOnlyToANewState(t *testing.T) {
 	}
 	for n := range seeded.State().Tree.All() {
 		if stat := n.Stat(); stat.Czxid != ClockZxid(5000)+1 || stat.Mzxid != stat.Czxid || stat.Ctime != 5000 {
-			t.Errorf("%s has the stat %+v, want the zxid and the time of the seed", n.Path(), stat)
+			t.Errorf("%s has the stat %+v, want czxid and mzxid %d and ctime 5000", n.Path(), stat, ClockZxid(5000)+1)
 		}
 	}
 	seededEmpty, awaiting := newestMachine(1), newestMachine(1)

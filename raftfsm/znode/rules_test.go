@@ -37,7 +37,7 @@ func TestEphemeralPutOverwritesOnlyItsSessionsZnode(t *testing.T) {
 			}
 		}
 		if got := r.stat("/new").EphemeralOwner; got != r.owner("ann").String() {
-			t.Errorf("/new belongs to %q, want ann's session", got)
+			t.Errorf("rules %d: /new belongs to %q, want ann's session %s", rules, got, r.owner("ann"))
 		}
 		r.doInSession("ann", put("/bobs", "x")) // A plain put may overwrite another session's ephemeral.
 	}
@@ -72,11 +72,13 @@ func TestTheRulesAreInTheState(t *testing.T) {
 	r.SetRules(Version2Rules)
 	s := r.State()
 	if old.Rules != Version2Rules || old.Format() != 3 || s.Rules != Version3Rules || s.Format() != 5 || s.Zxid != old.Zxid || s.Digest() != old.Digest() {
-		t.Errorf("rules %d in format %d, then %d in %d, want Version2Rules in 3 and then Version3Rules in 5, with the same zxid and digest", old.Rules, old.Format(), s.Rules, s.Format())
+		t.Errorf("rules %d, format %d, zxid %d and digest %s became %d, %d, %d and %s; want Version2Rules in format 3 to become Version3Rules in format 5, with the same zxid and digest",
+			old.Rules, old.Format(), old.Zxid, old.Digest(), s.Rules, s.Format(), s.Zxid, s.Digest())
 	}
 	again := decode(t, r.encoded())
 	if again.Rules != Version3Rules || !bytes.Equal(encode(t, again), r.encoded()) || bytes.Equal(before, r.encoded()) {
-		t.Errorf("decoded rules = %d, want Version3Rules and an exact round trip", again.Rules)
+		t.Errorf("decoded rules = %d, exact round trip = %t, snapshot changed by SetRules = %t; want Version3Rules, true and true",
+			again.Rules, bytes.Equal(encode(t, again), r.encoded()), !bytes.Equal(before, r.encoded()))
 	}
 	if lifted := s.Lift(100); lifted.Rules != Version3Rules {
 		t.Errorf("rules after Lift() = %d, want Version3Rules", lifted.Rules)
@@ -85,15 +87,17 @@ func TestTheRulesAreInTheState(t *testing.T) {
 	one.Restore(s)
 	other.Restore(decode(t, encode(t, plain)))
 	if plain.Format() != 3 || !bytes.Equal(encode(t, one.State()), encode(t, other.State())) {
-		t.Errorf("Plain() has format %d, want 3 and the same restored state as the original", plain.Format())
+		t.Errorf("Plain() has format %d, and restores to the same state as the original = %t, want 3 and true",
+			plain.Format(), bytes.Equal(encode(t, one.State()), encode(t, other.State())))
 	}
 	r.Restore(old)
 	if got := decode(t, r.encoded()); got.Rules != Version3Rules || got.History.Restored() != r.Zxid() {
-		t.Errorf("rules after restoring an old backup = %d, want Version3Rules and a recorded restore", got.Rules)
+		t.Errorf("after restoring an old backup, rules = %d and Restored() = %d, want Version3Rules and %d", got.Rules, got.History.Restored(), r.Zxid())
 	}
 	checkDamageIsDetected(t, r.encoded())
 }
 
+// The rules are the version of the state machine's behavior. Each kind of op requires the rules that introduced it.
 func TestEveryKindOfOpHasANameAndRequiredRules(t *testing.T) {
 	// The kinds are numbered in the order of their introduction. These are the first ones of their rules.
 	introduced := map[Kind]Rules{Heard: Version3Rules, SetACL: Version5Rules, SetQuota: Version8Rules, RecordTokenUse: Version9Rules, CheckDocument: Version12Rules}
@@ -132,7 +136,7 @@ func TestABackupThatNamesExternalIdentitiesRequiresVersion9(t *testing.T) {
 			r.Apply(&Txn{Who: super, Ops: []Op{op}})
 			backup := decode(t, encode(t, r.State().Plain()))
 			if backup.Rules != Version9Rules || !backup.namesExternal() {
-				t.Errorf("%s with %s: the backup has rules %d, want %d and the ACL", op.Kind, id, backup.Rules, Version9Rules)
+				t.Errorf("%s with %s: the backup has rules %d and namesExternal() = %t, want %d and true", op.Kind, id, backup.Rules, backup.namesExternal(), Version9Rules)
 			}
 		}
 	}

@@ -23,10 +23,10 @@ func TestALabelIsPartOfTheState(t *testing.T) {
 		r.doInSession("ann", createEphemeral("/a"))
 		s := decode(t, r.encoded())
 		if got := s.Sessions.ByKey(key("ann")).Label; got != l || s.Format() != stateVersion || s.Digest() != r.Digest() {
-			t.Errorf("%+v is read as %+v, in format %d, want the same label and digest in the newest format", l, got, s.Format())
+			t.Errorf("the label %+v is decoded as %+v, in format %d with the digest %s, want the same label, %d and %s", l, got, s.Format(), s.Digest(), stateVersion, r.Digest())
 		}
 		if plain := decode(t, encode(t, s.Plain())); plain.Format() != 3 {
-			t.Errorf("Plain() has format %d, want 3, which every member can read", plain.Format())
+			t.Errorf("with the label %+v, Plain() has format %d, want 3, which every member can read", l, plain.Format())
 		}
 		digests[s.Digest()] = true
 		if l.Name != "" && l.From != "" {
@@ -46,10 +46,12 @@ func TestOlderRulesIgnoreLabels(t *testing.T) {
 	with.do(openWith(Label{"ann", "10.0.0.7"}))
 	without.do(openWith(Label{}))
 	if with.Digest() != without.Digest() || !bytes.Equal(with.encoded(), without.encoded()) || with.State().Format() != 6 {
-		t.Errorf("with a label, the digest is %v and the format %d, want %v, 6 and the same encoding as without it", with.Digest(), with.State().Format(), without.Digest())
+		t.Errorf("with a label, the digest is %v, the format is %d and the snapshot is unchanged = %t, want %v, 6 and true",
+			with.Digest(), with.State().Format(), bytes.Equal(with.encoded(), without.encoded()), without.Digest())
 	}
 }
 
+// A label is the name and address of a session's client. Validate rejects a malformed one, and one on a CloseSession op.
 func TestInvalidLabelsAreRejected(t *testing.T) {
 	closing := CloseSessionOp(key("ann"))
 	closing.Session.Label.Name = "ann"
@@ -78,7 +80,8 @@ func TestTakeOverRejectsOlderGenerations(t *testing.T) {
 	}
 	res := r.Apply(r.validated(inGeneration("ann", FirstGeneration, TakeOverOp(700))))
 	if s := res.Session; res.Code != OK || s.Generation() != 2 || s.Timeout != 700 || s.Used != res.Zxid || s != r.sessions.Get(owner) {
-		t.Fatalf("the takeover got %s and the session %+v, want ok and a renewed session of generation 2 with timeout 700", res.Code, s)
+		t.Fatalf("the takeover got %s and the session %+v, and the table has %+v; want ok and one session of generation 2 with timeout 700, last used at zxid %d",
+			res.Code, s, r.sessions.Get(owner), res.Zxid)
 	}
 
 	closing := &Txn{Ops: []Op{CloseSessionOp(key("ann"))}, Generation: FirstGeneration}
@@ -87,13 +90,13 @@ func TestTakeOverRejectsOlderGenerations(t *testing.T) {
 		inGeneration("ann", 3, createEphemeral("/b")), closing,
 	} {
 		if res := r.wantTxnRejected(SessionMoved, 0, txn); res.Session != nil {
-			t.Errorf("a rejected %s renewed the session", txn.Ops[0].Kind)
+			t.Errorf("a rejected %s of generation %d renewed the session", txn.Ops[0].Kind, txn.Generation)
 		}
 	}
 
 	r.doInSession("ann", createEphemeral("/without-generation"))
 	if res := r.Apply(inGeneration("ann", 2, createEphemeral("/b"))); res.Code != OK || !r.has("/a") {
-		t.Errorf("the second generation got %s, want ok", res.Code)
+		t.Errorf("the second generation got %s, and the first one's ephemeral exists = %t, want ok and true", res.Code, r.has("/a"))
 	}
 	closing.Generation = 2
 	if res := r.Apply(closing); res.Code != OK {
@@ -122,7 +125,8 @@ func TestGenerationsArePartOfTheState(t *testing.T) {
 	s := decode(t, r.encoded())
 	got := *s.Sessions.Get(owner)
 	if got.Generation() != 4 || got.Timeout != 800 || got.LongestTimeout() != 900_000 || s.Digest() != r.Digest() {
-		t.Errorf("the session is decoded as %+v, want generation 4, timeout 800, longest timeout 900000 and the same digest", got)
+		t.Errorf("decoded generation %d, timeout %d, longest timeout %d and digest %s, want 4, 800, 900000 and %s",
+			got.Generation(), got.Timeout, got.LongestTimeout(), s.Digest(), r.Digest())
 	}
 	checkDamageIsDetected(t, r.encoded())
 	got.takeovers++
@@ -131,6 +135,8 @@ func TestGenerationsArePartOfTheState(t *testing.T) {
 	}
 }
 
+// A takeover moves a session to a new client and increments its generation. Validate rejects either without a session,
+// a generation with an idempotency key, and a takeover with another op or too short a timeout.
 func TestValidateRejectsInvalidGenerationsAndTakeovers(t *testing.T) {
 	keyed := inGeneration("ann", 1, create("/a"))
 	keyed.Once = NewOnce("key", keyed)

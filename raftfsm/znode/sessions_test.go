@@ -20,7 +20,8 @@ func TestSessionLifecycle(t *testing.T) {
 	}
 	table := r.State().Sessions
 	if table.Get(2) != s || table.ByKey(key("ann")) != s || table.Len() != 1 || !r.Lives(2) || table.Ended(2) != nil {
-		t.Error("the session is not in the table")
+		t.Errorf("after opening, Get() = %+v, ByKey() = %+v, Len() = %d, Lives() = %t and Ended() = %+v, want the session twice, 1, true and nil",
+			table.Get(2), table.ByKey(key("ann")), table.Len(), r.Lives(2), table.Ended(2))
 	}
 	r.wantEvents()
 
@@ -35,17 +36,17 @@ func TestSessionLifecycle(t *testing.T) {
 	t.Log("closing the session leaves a tombstone")
 	res = r.at(2000).do(CloseSessionOp(key("ann")))
 	if res.Zxid != 5 || res.Ops[0].Session == nil || res.Ops[0].Session.Owner != 2 || r.Lives(2) {
-		t.Errorf("closing ended at zxid %d with %+v, want zxid 5 and the ended session s2", res.Zxid, res.Ops[0].Session)
+		t.Errorf("closing ended at zxid %d with %+v, and Lives() = %t, want zxid 5, the session s2 and false", res.Zxid, res.Ops[0].Session, r.Lives(2))
 	}
 	r.wantEvents("SessionEnded closed")
 	r.wantNotified(2, "SessionEnded closed")
 	table = r.State().Sessions
 	want := Tombstone{Key: key("ann"), Owner: 2, Reason: Closed, Zxid: 5, Time: 2000}
 	if got := table.Ended(2); got == nil || *got != want || table.EndedByKey(key("ann")) != got {
-		t.Errorf("the tombstone is %+v, want %+v", got, want)
+		t.Errorf("the tombstone is %+v by owner and %+v by key, want %+v for both", got, table.EndedByKey(key("ann")), want)
 	}
 	if table.Get(2) != nil || table.ByKey(key("ann")) != nil || table.Len() != 0 {
-		t.Error("the closed session is still in the table")
+		t.Errorf("after closing, Get() = %+v, ByKey() = %+v and Len() = %d, want nil, nil and 0", table.Get(2), table.ByKey(key("ann")), table.Len())
 	}
 }
 
@@ -152,7 +153,7 @@ func TestTransactionsOfAnEndedSession(t *testing.T) {
 	} {
 		res := r.wantTxnRejected(SessionExpired, 0, txn)
 		if res.Session != nil || res.Ops[0].Path != txn.Ops[0].Path {
-			t.Errorf("the rejection has the session %+v and the path %s, want no session and the first op's path", res.Session, res.Ops[0].Path)
+			t.Errorf("the rejection of %s has the session %+v and the path %s, want no session and %s", txn.Ops[0].Kind, res.Session, res.Ops[0].Path, txn.Ops[0].Path)
 		}
 	}
 }
@@ -205,10 +206,12 @@ func TestTombstonesAreKeptForAnHour(t *testing.T) {
 	wantTombstones("bob") // Only opening or ending a session evicts tombstones.
 	r.do(CloseSessionOp(key("cid")))
 	if r.sessions.EndedByKey(key("bob")) != nil || r.sessions.EndedByKey(key("cid")) == nil {
-		t.Error("closing a session did not evict the expired tombstone and add its own")
+		t.Errorf("after closing cid's session, bob's expired tombstone is %+v and cid's is %+v, want only cid's",
+			r.sessions.EndedByKey(key("bob")), r.sessions.EndedByKey(key("cid")))
 	}
 }
 
+// A tombstone is the record of an ended session. Ending a session when MaxTombstones are stored evicts only the oldest.
 func TestTheOldestTombstoneIsEvictedBeyondMaxTombstones(t *testing.T) {
 	r := newRig(t)
 	s := r.mutableSessions()
@@ -224,7 +227,8 @@ func TestTheOldestTombstoneIsEvictedBeyondMaxTombstones(t *testing.T) {
 	}
 	r.do(CloseSessionOp(key("ann")))
 	if s.Ended(1) != nil || s.Ended(2) == nil || s.Ended(o) == nil || len(s.tombstones) != MaxTombstones || s.ended.Len() != MaxTombstones {
-		t.Errorf("there are %d tombstones, the first %v, the last %v, want MaxTombstones, with only the first evicted", len(s.tombstones), s.Ended(1), s.Ended(o))
+		t.Errorf("there are %d tombstones, %d in the index; the first is %v, the second %v and the last %v; want %d, with only the first evicted",
+			len(s.tombstones), s.ended.Len(), s.Ended(1), s.Ended(2), s.Ended(o), MaxTombstones)
 	}
 	if s.keys.Len() != MaxTombstones {
 		t.Errorf("the index has %d session keys, want MaxTombstones", s.keys.Len())
@@ -245,7 +249,7 @@ func TestOpeningASessionBeyondMaxSessionsFailsUntilOneIsClosed(t *testing.T) {
 	r.open("ann")
 	// Comparing encodings, as wantTxnRejected does, is too slow with this many sessions.
 	if res := r.try(OpenSessionOp(key("bob"), 1000)); res.Code != QuotaExceeded || s.Len() != MaxSessions {
-		t.Errorf("opening a session beyond the limit = %s, want QuotaExceeded", res.Code)
+		t.Errorf("opening a session beyond the limit = %s, leaving %d sessions, want QuotaExceeded and %d", res.Code, s.Len(), MaxSessions)
 	}
 	if res := r.try(OpenSessionOp(key("ann"), 1000)); res.Code != BadArguments {
 		t.Errorf("opening a duplicate session at the limit = %s, want BadArguments", res.Code)
@@ -254,6 +258,7 @@ func TestOpeningASessionBeyondMaxSessionsFailsUntilOneIsClosed(t *testing.T) {
 	r.open("bob")
 }
 
+// Sessions.All yields the live sessions whose Owner (the session's public name) is above the given one, oldest first.
 func TestAllListsLiveSessionsInOrderAfterAGivenOwner(t *testing.T) {
 	r := newRig(t)
 	r.open("ann", "bob", "cid", "dan")
@@ -272,6 +277,7 @@ func TestAllListsLiveSessionsInOrderAfterAGivenOwner(t *testing.T) {
 	}
 }
 
+// An Owner is a session's public name, such as s17. ParseOwner accepts only the form that String produces.
 func TestOwnerNamesRoundTripAndInvalidOnesAreRejected(t *testing.T) {
 	for _, o := range []Owner{1, 17, 1<<63 - 1} {
 		if got, ok := ParseOwner(o.String()); !ok || got != o {
@@ -288,6 +294,7 @@ func TestOwnerNamesRoundTripAndInvalidOnesAreRejected(t *testing.T) {
 	}
 }
 
+// A Reason says why a session ended. Each one has its expected name.
 func TestReasonsHaveNames(t *testing.T) {
 	for i, want := range []string{"", "expired", "closed", "killed", "unknown"} {
 		if got := Reason(i).String(); got != want {
@@ -311,16 +318,17 @@ func TestStatesKeepTheirSessions(t *testing.T) {
 	other.Apply(sessionTxn("ann", createEphemeral("/b")))
 	other.Apply(sessionTxn("ann", watch("/", ExistsWatch)))
 	if string(encode(t, old)) != string(before) || !slices.Equal(pathsOf(old.Sessions, o), []string{"/a"}) {
-		t.Error("a published state changed")
+		t.Errorf("later transactions changed a published state, in which ann now owns %q, want the same snapshot and only /a", pathsOf(old.Sessions, o))
 	}
 	if !slices.Equal(pathsOf(other.State().Sessions, o), []string{"/a", "/b"}) || r.Lives(o) {
-		t.Error("two machines that started from one state affected each other")
+		t.Errorf("ann owns %q on the second machine, and is alive on the first = %t, want /a and /b, and false", pathsOf(other.State().Sessions, o), r.Lives(o))
 	}
 	if a, b := r.State(), r.State(); a.Sessions != b.Sessions {
 		t.Error("State() copied the session table although it had not changed")
 	}
 }
 
+// A tombstone is the record of an ended session. Machines that start from the same state each keep their own.
 func TestMachinesFromOneStateHaveIndependentTombstones(t *testing.T) {
 	r := newRig(t)
 	r.open("ann", "bob", "cid", "dan", "eve")
@@ -333,7 +341,8 @@ func TestMachinesFromOneStateHaveIndependentTombstones(t *testing.T) {
 	r.do(CloseSessionOp(key("eve")))
 	again := decode(t, other.encoded())
 	if again.Sessions.EndedByKey(key("dan")) == nil || again.Sessions.EndedByKey(key("eve")) != nil {
-		t.Error("the second machine lost its own tombstone or has that of the first")
+		t.Errorf("the second machine has the tombstone %+v for dan and %+v for eve, want only dan's, which it closed itself",
+			again.Sessions.EndedByKey(key("dan")), again.Sessions.EndedByKey(key("eve")))
 	}
 	if again := decode(t, r.encoded()); again.Sessions.EndedByKey(key("eve")) == nil {
 		t.Error("the first machine lost its tombstone")

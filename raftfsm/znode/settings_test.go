@@ -3,7 +3,8 @@ package znode
 import "testing"
 
 // The AwaitData setting marks an empty state that is waiting for its data. It survives snapshots, new quotas and
-// changes of other settings. The first write to the tree or a restore clears it, and it cannot be set again.
+// changes of other settings. After the first write to the tree or a restore, SetSettings clears it, even if the new
+// settings ask for it.
 func TestAwaitDataLastsUntilTheStateHasData(t *testing.T) {
 	for name, addData := range map[string]func(*rig){
 		"a znode":         func(r *rig) { r.do(create("/a")) },
@@ -18,12 +19,12 @@ func TestAwaitDataLastsUntilTheStateHasData(t *testing.T) {
 			r.setHardQuota("/q", 10, 10)
 			r.SetSettings(Settings{QuotaBytes: 1 << 20})
 			if s := decode(t, r.encoded()); !s.Settings.AwaitData || s.HasData() {
-				t.Fatalf("AwaitData = %t and HasData() = %t, want true and false", s.Settings.AwaitData, s.HasData())
+				t.Fatalf("before any data, AwaitData = %t and HasData() = %t, want true and false", s.Settings.AwaitData, s.HasData())
 			}
 			addData(r)
 			r.SetSettings(Settings{AwaitData: true})
 			if s := decode(t, r.encoded()); s.Settings.AwaitData || !s.HasData() {
-				t.Errorf("AwaitData = %t and HasData() = %t, want false and true", s.Settings.AwaitData, s.HasData())
+				t.Errorf("after adding data and setting AwaitData again, AwaitData = %t and HasData() = %t, want false and true", s.Settings.AwaitData, s.HasData())
 			}
 		})
 	}

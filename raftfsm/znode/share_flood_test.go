@@ -44,6 +44,8 @@ func TestEvictedLargeRecordsAreFreed(t *testing.T) {
 	}
 }
 
+// An outcome is the stored result of a write with an idempotency key. The garbage collector frees large ones once they
+// have left their queue.
 func TestEvictedLargeOutcomesAreFreed(t *testing.T) {
 	const large = 8
 	var q outcomeQueue
@@ -83,7 +85,7 @@ func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing
 	const enough = maxTold/(depth*sessions) + 1
 	r.do(slices.Repeat([]Op{leaf}, 2*enough)...)
 	if got := r.Fired(); got != enough*sessions || r.history.Floor() != r.Zxid() {
-		t.Errorf("the transaction caused %d notifications, want it to reset the history after %d", got, enough*sessions)
+		t.Errorf("the transaction caused %d notifications and left the event buffer with floor %d, want %d and %d", got, r.history.Floor(), enough*sessions, r.Zxid())
 	}
 }
 

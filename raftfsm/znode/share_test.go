@@ -57,7 +57,7 @@ func TestATeamCannotFillTheStateWithPolicies(t *testing.T) {
 		"a removal":                 {Who: callerNamed(t, "search"), Ops: []Op{RemovePolicyOp(path(long("search", 1)))}},
 	} {
 		if got := r.Apply(txn).Code; got != OK {
-			t.Errorf("%s = %s, want ok", name, got)
+			t.Errorf("with the team's policies at their limit, %s = %s, want ok", name, got)
 		}
 	}
 }

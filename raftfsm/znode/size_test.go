@@ -26,11 +26,11 @@ func (r *rig) applyUntilRejected(want Limit, next func(i int) *Txn) (applied int
 			continue
 		}
 		if res.Code != QuotaExceeded || res.Ops[res.Failed].Limit != want {
-			r.Fatalf("transaction %d ended with %s at the limit %q, want the limit %q", applied, res.Code, res.Ops[res.Failed].Limit, want)
+			r.Fatalf("transaction %d ended with %s at the limit %q, want QuotaExceeded at the limit %q", applied, res.Code, res.Ops[res.Failed].Limit, want)
 		}
 		return applied
 	}
-	r.Fatalf("the limit %q rejected nothing", want)
+	r.Fatalf("%d transactions succeeded, want a rejection by the limit %q", applied, want)
 	return applied
 }
 
@@ -123,7 +123,8 @@ func TestSpentWatchesRespectTheSizeLimit(t *testing.T) {
 	}
 	s := r.State()
 	if _, whole := s.SpentSince(r.owner("ann"), 0); whole || s.Size() > 100_000+MinReserveBytes || s.LiveBytes() != naiveSize(s) {
-		t.Errorf("the state has %d bytes, and all spent watches were retained: %t, want a size within the reserve that matches the model, and false", s.Size(), whole)
+		t.Errorf("Size() = %d, LiveBytes() = %d and all spent watches retained = %t, want at most %d, the model's %d and false",
+			s.Size(), s.LiveBytes(), whole, 100_000+MinReserveBytes, naiveSize(s))
 	}
 }
 
@@ -153,10 +154,11 @@ func TestDecodeBackupStopsEarlyInAnOversizedTree(t *testing.T) {
 	small, large := Settings{QuotaBytes: 1 << 20}, Settings{QuotaBytes: 12 << 20}
 	in := bytes.NewReader(r.encoded())
 	if _, err := small.DecodeBackup(in); !errors.Is(err, ErrStateTooLarge) || in.Len() < 6<<20 || small.FitsRestore(r.State()) {
-		t.Errorf("DecodeBackup() = %v with %d bytes unread, want ErrStateTooLarge with at least 6 MiB unread", err, in.Len())
+		t.Errorf("DecodeBackup() = %v with %d bytes unread, and FitsRestore() = %t, want ErrStateTooLarge with at least 6 MiB unread, and false",
+			err, in.Len(), small.FitsRestore(r.State()))
 	}
 	if s, err := large.DecodeBackup(bytes.NewReader(r.encoded())); err != nil || !large.FitsRestore(s) {
-		t.Errorf("a backup within the reserve was rejected: %v", err)
+		t.Errorf("for a backup within the reserve, DecodeBackup() = %v and FitsRestore() = %t, want nil and true", err, err == nil && large.FitsRestore(s))
 	}
 }
 

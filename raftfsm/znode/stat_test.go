@@ -117,7 +117,7 @@ func TestOnlyChangesAdvanceTheZxid(t *testing.T) {
 		{"a delete", []Op{remove("/e")}, 6},
 	} {
 		if res := r.try(tt.ops...); res.Zxid != tt.want || r.Zxid() != tt.want || r.State().Zxid != tt.want {
-			t.Errorf("%s: zxid %d in the result and %d in the machine, want %d", tt.name, res.Zxid, r.Zxid(), tt.want)
+			t.Errorf("%s: zxid %d in the result, %d in the machine and %d in its state, want %d", tt.name, res.Zxid, r.Zxid(), r.State().Zxid, tt.want)
 		}
 	}
 }

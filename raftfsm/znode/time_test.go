@@ -38,7 +38,7 @@ func TestLifetimesStartAgainWhenTheTimeIsSetBack(t *testing.T) {
 			correct(r)
 			s := decode(t, r.encoded())
 			if s.Time != rightTime || s.Zxid <= frozen.Zxid || s.ZxidBound(rightTime) < s.Zxid {
-				t.Errorf("the time is %d at zxid %d, want %d after zxid %d", s.Time, s.Zxid, rightTime, frozen.Zxid)
+				t.Errorf("the time is %d at zxid %d, want %d at a zxid above %d and at most ZxidBound() = %d", s.Time, s.Zxid, rightTime, frozen.Zxid, s.ZxidBound(rightTime))
 			}
 			if got := s.Accounts.Get("ann").Tokens[0].LastUsed; got != rightTime {
 				t.Errorf("the token was last used at %d, want %d", got, rightTime)
@@ -85,7 +85,7 @@ func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 	for at, want := range map[int64]string{rightTime: "during", rightTime + 1000: "after", wrongTime: "after"} {
 		tree, err := s.Past(Root, AtTime(at), Scope{Depth: -1})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Past() at time %d failed: %v, want the tree of that time", at, err)
 		}
 		if got, hasTTL := tree.Get(path("/a")).Data(), tree.Get(path("/ttl")) != nil; got != want || hasTTL != (at >= rightTime) {
 			t.Errorf("at %d, /a is %q and /ttl exists = %t, want %q and %t", at, got, hasTTL, want, at >= rightTime)

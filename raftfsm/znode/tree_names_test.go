@@ -42,7 +42,7 @@ func checkNames(t *testing.T, tree *Tree, dir Path, f *NameFormat, page func(chi
 	}
 	for attempt := range 3 {
 		if got := encodeNames(t, tree.Names(dir, first, count), f); !bytes.Equal(got, want) {
-			t.Errorf("listing %d of Names(%s, %d, %d) differs from the walk", attempt, dir, first, count)
+			t.Errorf("listing %d of Names(%s, %d, %d) has %d bytes that differ from the %d of a plain walk", attempt, dir, first, count, len(got), len(want))
 		}
 	}
 }

@@ -94,7 +94,7 @@ func TestGetFindsOnlyExactPaths(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	if n := r.tree.Get(Path{}); n == nil || !n.Path().IsRoot() {
-		t.Error("the zero path does not find the root")
+		t.Errorf("Get() of the zero path = %+v, want the root", n)
 	}
 	for _, p := range []string{"/a/", "/b", "/a/b/c", "/a/bb", "/A", "//a"} {
 		if n := r.tree.Get(Path{p}); n != nil {
@@ -115,7 +115,7 @@ func TestStatesNeverChange(t *testing.T) {
 	other.Advance(99, 1)
 	other.Apply(transaction([]Op{set("/", "elsewhere"), remove("/p/c")}))
 	if !bytes.Equal(before, encode(t, old)) {
-		t.Error("a published state changed")
+		t.Error("later transactions on the machine or on its copy changed a published state")
 	}
 	if n := r.tree.Get(path("/")); n.Data() != "" || other.tree.Get(path("/")).Data() != "elsewhere" {
 		t.Errorf("the root holds %q in the original machine and %q in its copy, want \"\" and \"elsewhere\"", n.Data(), other.tree.Get(path("/")).Data())

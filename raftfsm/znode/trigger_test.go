@@ -163,6 +163,7 @@ func (r *rig) wantWatches(name string, want ...string) {
 		at += len(slices.Collect(r.sessions.WatchesAt(n.Path())))
 	}
 	if r.sessions.byPath.Len() != r.sessions.NumWatches() || at > r.sessions.NumWatches() {
-		r.Errorf("%d watches by path, %d by session, want equal counts", r.sessions.byPath.Len(), r.sessions.NumWatches())
+		r.Errorf("%d watches are indexed by path and %d by session, and %d are on existing znodes; want equal indexes that include those",
+			r.sessions.byPath.Len(), r.sessions.NumWatches(), at)
 	}
 }

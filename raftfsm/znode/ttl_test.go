@@ -117,12 +117,12 @@ func TestTTLZnodeExpiresAfterItsLastSet(t *testing.T) {
 	r := newRig(t)
 	r.at(0).do(createWithTTL("/foo", 100))
 	if n := r.tree.Get(path("/foo")); n.Mode() != PersistentWithTTL || n.TTL() != 100 || n.Owner() != 0 || n.Stat().EphemeralOwner != "" {
-		t.Errorf("/foo has mode %s, TTL %d and owner %q, want a TTL znode of 100 ms without an owner", n.Mode(), n.TTL(), n.Owner())
+		t.Errorf("/foo has mode %s, TTL %d and owner %q (%q in its stat), want a TTL znode of 100 ms without an owner", n.Mode(), n.TTL(), n.Owner(), n.Stat().EphemeralOwner)
 	}
 	r.wantReaped(99)
 	r.wantReaped(100, "/foo")
 
-	t.Log("only a set restarts the TTL")
+	t.Log("a set restarts the TTL, but deleting the last child does not")
 	r.do(createWithTTL("/foo", 100))
 	for now := int64(150); now < 1000; now += 50 {
 		r.at(now).do(set("/foo", "x"))
@@ -212,7 +212,8 @@ func TestARejectedTransactionLeavesTheExpiryIndexUnchanged(t *testing.T) {
 		r.at(30).do(create("/c/x"), set("/t", "y"), remove("/u"))
 	}
 	if due(r.tree) != " /v /t" || due(reloaded.tree) != " /v /t" || due(s.Tree) != want || !bytes.Equal(r.encoded(), reloaded.encoded()) {
-		t.Errorf("Due() yields%s, reloaded%s, and in the earlier state%s; want /v /t in two identical machines, and%s", due(r.tree), due(reloaded.tree), due(s.Tree), want)
+		t.Errorf("Due() yields%s, reloaded%s, and in the earlier state%s, with equal snapshots = %t; want /v /t twice, then%s, and true",
+			due(r.tree), due(reloaded.tree), due(s.Tree), bytes.Equal(r.encoded(), reloaded.encoded()), want)
 	}
 }
 

@@ -92,12 +92,13 @@ func TestRollBack(t *testing.T) {
 		bytesBefore, lenBefore := r.tree.Bytes(), r.tree.Len()
 		r.wantRejected(NodeExists, "/", append(slices.Clone(ops), absent("/"))...)
 		if r.tree.Bytes() != bytesBefore || r.tree.Len() != lenBefore {
-			t.Errorf("rolled back, there are %d znodes with %d bytes, want %d with %d", r.tree.Len(), r.tree.Bytes(), lenBefore, bytesBefore)
+			t.Errorf("after rolling back %d ops, starting with %s of %s, there are %d znodes with %d bytes, want %d with %d",
+				len(ops), ops[0].Kind, ops[0].Path, r.tree.Len(), r.tree.Bytes(), lenBefore, bytesBefore)
 		}
 		r.do(createSequential("/p/"))
 		control.do(createSequential("/p/"))
 		if !bytes.Equal(r.encoded(), control.encoded()) {
-			t.Errorf("rolling back %d ops changed the effect of the next write", len(ops))
+			t.Errorf("rolling back %d ops, starting with %s of %s, changed the effect of the next write", len(ops), ops[0].Kind, ops[0].Path)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func TestATypeNeedsNoSpace(t *testing.T) {
 		t.Errorf("a Znode has %d bytes, want at most 80", size)
 	}
 	if kinds > 1<<5 || InferredType >= 1<<3 {
-		t.Error("a kind and a type no longer fit in one byte of the log")
+		t.Errorf("there are %d op kinds and the last type is %d, want at most 32 and 7, so that both fit in one byte of the log", kinds, InferredType)
 	}
 }
 
@@ -28,7 +28,8 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 	typed.do(op)
 	other.do(create("/a"))
 	if typed.Digest() == other.Digest() || transaction([]Op{op}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
-		t.Error("the digest or the fingerprint does not cover the type")
+		t.Errorf("with and without a type, the digests are %s and %s and the fingerprints %x and %x, want both pairs to differ",
+			typed.Digest(), other.Digest(), transaction([]Op{op}).Fingerprint(), transaction([]Op{create("/a")}).Fingerprint())
 	}
 	if typed.State().WithoutTypes().Plain().Rules != Version2Rules {
 		t.Errorf("a backup with its types removed needs the rules %d, want Version2Rules", typed.State().WithoutTypes().Plain().Rules)
@@ -47,6 +48,7 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 	}
 }
 
+// Under the rules before TypeRules, a write that gives its value a type, such as null or string, fails with BadArguments.
 func TestTypeIsRejectedBeforeTypeRules(t *testing.T) {
 	m := NewMachine()
 	m.SetRules(TypeRules - 1)

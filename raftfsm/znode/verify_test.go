@@ -127,6 +127,6 @@ func TestAStateWithAValidChecksumMustMatchItsDigest(t *testing.T) {
 	b = bytes.Replace(b[:len(b)-crc32.Size], []byte("primary=db1"), []byte("primary=db3"), 1)
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 	if _, err := DecodeState(bytes.NewReader(b)); !errors.Is(err, ErrCorruptState) || !strings.Contains(err.Error(), "digest") {
-		t.Errorf("DecodeState() = %v, want an error about the digest", err)
+		t.Errorf("DecodeState() = %v, want ErrCorruptState with a message about the digest", err)
 	}
 }

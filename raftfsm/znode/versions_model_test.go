@@ -93,7 +93,7 @@ func (m *pastModel) apply(txn *Txn) {
 		m.lossless = false
 		m.bare.zxid, m.bare.time = m.subject.zxid, m.subject.time // Without versions there is nothing to erase.
 	} else if codes[0] != codes[2] || m.subject.tree.sum != m.bare.tree.sum {
-		m.Fatalf("the history changed the effect of %+v: codes %v", txn.Ops, codes)
+		m.Fatalf("%+v gave %s and the tree checksum %v with the history, want %s and %v as without it", txn.Ops, codes[0], m.subject.tree.sum, codes[2], m.bare.tree.sum)
 	}
 	m.remember(txn.Author)
 }
@@ -207,7 +207,7 @@ func (m *pastModel) checkRead(s *State) {
 		}
 		for _, oldest := range []At{AtZxid(expired.Oldest.Zxid), AtTime(s.Time)} {
 			if _, err := s.Past(p, oldest, scope); err != nil || at.Includes(expired.Oldest) {
-				m.Fatalf("reading %s at %+v named %+v as the oldest state; reading at %+v: %v", p, at, expired.Oldest, oldest, err)
+				m.Fatalf("reading %s at %+v named %+v as the oldest state; reading at %+v returned %v; want a later state than requested, and no error", p, at, expired.Oldest, oldest, err)
 			}
 		}
 		return
@@ -286,7 +286,7 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 					}
 				}
 				if got, reloaded := s.Versions.Paths(), m.reloaded.State().Versions.Paths(); got != paths || reloaded != paths {
-					t.Fatalf("step %d: %d and %d paths have versions, want %d", step, got, reloaded, paths)
+					t.Fatalf("step %d: %d paths have versions, and %d on the reloaded machine, want %d", step, got, reloaded, paths)
 				}
 				for range 4 {
 					m.checkRead(s)
@@ -297,7 +297,7 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 				}
 			}
 			if !bytes.Equal(encode(t, m.subject.State()), encode(t, m.reloaded.State())) {
-				t.Error("the machines have different snapshots")
+				t.Error("the reloaded machine writes a different snapshot from the original")
 			}
 			if !bytes.Equal(encode(t, pinned), pinnedBytes) {
 				t.Error("later transactions modified an earlier state")

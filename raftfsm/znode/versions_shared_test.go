@@ -64,7 +64,8 @@ func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
 				followUp(running)
 				followUp(restarted)
 				if !bytes.Equal(running.encoded(), restarted.encoded()) || running.versions.bytes != restarted.versions.bytes {
-					t.Error("the restarted machine has a different history")
+					t.Errorf("the restarted machine's version pools have %v bytes, and its snapshot equals the running machine's = %t, want %v and true",
+						restarted.versions.bytes, bytes.Equal(running.encoded(), restarted.encoded()), running.versions.bytes)
 				}
 			})
 		}
@@ -87,7 +88,7 @@ func TestAnEvictionThatFreesNothingDiscardsTheHistory(t *testing.T) {
 				wrongPath, r.VersionFaults(), r.versions.Bytes(), r.versions.since.Zxid)
 		}
 		if got := decode(t, r.encoded()).Tree.Get(path("/a")).Data(); got != "second" {
-			t.Errorf("/a holds %q, want %q", got, "second")
+			t.Errorf("with %s in the index: /a holds %q, want %q", wrongPath, got, "second")
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestWatchModesAndEventTypesHaveNames(t *testing.T) {
 			t.Errorf("mode %d is called %s, want %s", i, m, want)
 		}
 		if got, ok := ParseWatchMode(want); ok != (i >= 1 && i <= 5) || ok && got != m {
-			t.Errorf("ParseWatchMode(%s) = %d, %t, want success only for the five real modes", want, got, ok)
+			t.Errorf("ParseWatchMode(%s) = %d, %t, want mode %d, with success only for the five real modes", want, got, ok, m)
 		}
 		if got := m.OneShot(); got != (i >= 1 && i <= 3) {
 			t.Errorf("%s: OneShot() = %t, want %t", m, got, !got)
@@ -42,7 +42,8 @@ func TestAddWatchReadsAtomically(t *testing.T) {
 	r.do(createWith("/a", "x"), create("/a/b"), create("/a/c"))
 	res := r.doInSession("ann", watch("/a", DataWatch))
 	if n := res.Ops[0].Znode; res.Zxid != 3 || n == nil || n.Data() != "x" || res.Ops[0].Tree != nil || res.Session.Owner != ann {
-		t.Errorf("adding a data watch returned %+v at zxid %d, want the znode without a tree at zxid 3", res.Ops[0], res.Zxid)
+		t.Errorf("adding a data watch returned the znode %+v, the tree %p and the session %+v at zxid %d, want the data \"x\", no tree, %s and zxid 3",
+			n, res.Ops[0].Tree, res.Session, res.Zxid, ann)
 	}
 	r.wantEvents()
 
@@ -53,7 +54,7 @@ func TestAddWatchReadsAtomically(t *testing.T) {
 		t.Errorf("adding a children watch returned zxid %d and %q, want 4 and [b c]", res.Zxid, got)
 	}
 	if n := res.Ops[0].Tree.Get(path("/a")); n != res.Ops[0].Znode || n.Data() != "x" {
-		t.Errorf("the returned tree has %q at /a, want \"x\"", n.Data())
+		t.Errorf("the returned tree has the znode %p with %q at /a, want the returned znode %p with \"x\"", n, n.Data(), res.Ops[0].Znode)
 	}
 
 	res = r.doInSession("ann", watch("/no/way", ExistsWatch))
@@ -116,6 +117,7 @@ func TestModesOnOnePath(t *testing.T) {
 	r.wantCounts()
 }
 
+// Exists, data and children watches are one-shot: each reports only the first matching change after it was added.
 func TestOneShotsFireOnce(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
@@ -454,7 +456,7 @@ func TestSpentWatchEventsOutliveTheEventBuffer(t *testing.T) {
 				}
 			}
 			if m.Digest() != second.Digest() {
-				t.Fatal("the two machines have different digests")
+				t.Fatalf("after the same transactions, two machines have the digests %s and %s, want them equal", m.Digest(), second.Digest())
 			}
 		}
 		if m.sessions.spent.Len() > 0 { // Other tests cover snapshots without spent watches.
