@@ -33,8 +33,8 @@ func (t *naiveModel) load(op Op) modelResult {
 		return modelResult{code: "bad_arguments", at: p}
 	}
 	if !exists {
-		parent, there := t.nodes[modelParent(p)]
-		if !there || parent.owner != 0 {
+		parent, parentExists := t.nodes[modelParent(p)]
+		if !parentExists || parent.owner != 0 {
 			return modelResult{code: "ok", at: p, loaded: LoadedNot}
 		}
 		r := t.create(op)

@@ -297,15 +297,15 @@ func (t *naiveModel) create(op Op) modelResult {
 		return t.show("node_exists", p)
 	}
 	above := modelParent(p)
-	_, there := t.nodes[above]
-	if there && !t.may(above, "c") {
+	_, parentExisted := t.nodes[above]
+	if parentExisted && !t.may(above, "c") {
 		return modelResult{code: "no_auth", at: above}
 	}
 	if op.Parents {
 		if r := t.createAll(above, modelACL(op.ACL)); r.code != "ok" {
 			return r
 		}
-		if n := t.nodes[above]; !there && op.Kind == Put && sequential {
+		if n := t.nodes[above]; !parentExisted && op.Kind == Put && sequential {
 			n.kind = "container"
 			t.nodes[above] = n
 		}
@@ -345,7 +345,7 @@ func (t *naiveModel) createAll(p, list string) modelResult {
 		return modelResult{code: "ok"}
 	}
 	above := modelParent(p)
-	if _, there := t.nodes[above]; there && !t.may(above, "c") {
+	if _, parentExists := t.nodes[above]; parentExists && !t.may(above, "c") {
 		return modelResult{code: "no_auth", at: above}
 	}
 	if r := t.createAll(above, list); r.code != "ok" {

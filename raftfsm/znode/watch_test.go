@@ -425,7 +425,7 @@ func TestSpentWatchEventsOutliveTheEventBuffer(t *testing.T) {
 			case 9:
 				resetHistory(m)
 				resetHistory(second)
-				coverage["forgot"]++
+				coverage["event buffer reset"]++
 			case 10:
 				upTo := Zxid(rapid.Uint64Range(0, uint64(m.Zxid())).Draw(t, "up to"))
 				if do(sessionTxn(name, HeardOp(upTo))) {
@@ -465,7 +465,7 @@ func TestSpentWatchEventsOutliveTheEventBuffer(t *testing.T) {
 			}
 		}
 	}
-	coverage.check(t, property, 20, "forgot", "kept", "closed")
+	coverage.check(t, property, 20, "event buffer reset", "kept", "closed")
 }
 
 // A spent watch is a one-shot watch that has fired. Once its event leaves the event buffer, it counts towards the
