@@ -50,12 +50,16 @@ func TestFramesRoundTrip(t *testing.T) {
 		keys[i], owners[i] = key(i), znode.Owner(i*i)
 	}
 	for _, kind := range []requestKind{kindRenew, kindTouch} {
-		if q, err := decodeRequest(appendKeys(nil, kind, keys)); err != nil || q.kind != kind || !reflect.DeepEqual(q.keys, keys) {
-			t.Errorf("kind %d: decodeRequest() = %v, want the original kind and keys", kind, err)
+		if q, err := decodeRequest(appendKeys(nil, kind, keys)); err != nil {
+			t.Errorf("decodeRequest() of kind %d = %v, want nil", kind, err)
+		} else if same := reflect.DeepEqual(q.keys, keys); q.kind != kind || !same {
+			t.Errorf("decodeRequest() = kind %d with %d keys (unchanged = %t), want kind %d with the original keys", q.kind, len(q.keys), same, kind)
 		}
 	}
-	if q, err := decodeRequest(appendOwners(nil, owners)); err != nil || q.kind != kindLookup || !reflect.DeepEqual(q.owners, owners) {
-		t.Errorf("decodeRequest() = %v, want the original lookup", err)
+	if q, err := decodeRequest(appendOwners(nil, owners)); err != nil {
+		t.Errorf("decodeRequest() of a lookup = %v, want nil", err)
+	} else if same := reflect.DeepEqual(q.owners, owners); q.kind != kindLookup || !same {
+		t.Errorf("decodeRequest() = kind %d with %d owners (unchanged = %t), want kind %d with the original owners", q.kind, len(q.owners), same, kindLookup)
 	}
 	if got, err := decodeReplies(appendReplies(nil, kindLookup, sampleReplies()), kindLookup); err != nil || !reflect.DeepEqual(got, sampleReplies()) {
 		t.Errorf("decodeReplies() = %+v, %v, want %+v", got, err, sampleReplies())

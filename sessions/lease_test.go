@@ -56,6 +56,7 @@ func TestSessionRenewedJustInTimeStaysAlive(t *testing.T) {
 		inVirtualTime(t, func(t *testing.T) {
 			f := clusterWithLeader(t, 3)
 			defer f.close()
+			t.Logf("the session timeout is %v", timeout)
 			f.members[1].set(func(m *member) { m.latency = 5 * time.Millisecond })
 			f.open(1, timeout)
 			f.open(2, timeout)

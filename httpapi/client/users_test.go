@@ -50,12 +50,18 @@ func TestPipelineSurvivesATokenRotationButNotTheUsersRemoval(t *testing.T) {
 		}
 		return err
 	}
-	must(0, create(1))
+	mustCreate := func(n int, when string) {
+		t.Helper()
+		if err := create(n); err != nil {
+			t.Fatalf("%s, Receive() = %v, want nil", when, err)
+		}
+	}
+	mustCreate(1, "with the first token")
 	issue()
 	must(0, root.RevokeToken(ctx, "bot", first))
-	must(0, create(2))
+	mustCreate(2, "after the token was replaced and revoked")
 	must(root.SetUser(ctx, "bot", wire.UserUpdate{Groups: []string{"pay"}}, client.Exists()))
-	must(0, create(3))
+	mustCreate(3, "after the user's groups changed")
 	must(0, root.RemoveUser(ctx, "bot"))
 	if err := create(4); !errors.Is(err, client.AuthFailed) {
 		t.Errorf("after the user's removal, Receive() = %v, want auth_failed", err)

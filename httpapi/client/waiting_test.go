@@ -165,6 +165,7 @@ func (r *waitRig) expect(done <-chan error, limit time.Duration, want error) {
 func TestWaitersLeaveAFrozenMember(t *testing.T) {
 	for _, after := range []time.Duration{100 * time.Millisecond, 4501 * time.Millisecond, 29 * time.Second, 95 * time.Second} {
 		forEachWaitingCall(t, 6*time.Second, []string{"a", "b"}, func(r *waitRig, done <-chan error) {
+			r.t.Logf("the member freezes after %v", after)
 			time.Sleep(after)
 			r.members["a"].frozen.Store(true)
 			r.release()
@@ -210,6 +211,7 @@ func TestWaitersKeepWaitingAfterAFailover(t *testing.T) {
 func TestWaitersSurviveARestart(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 29 * time.Second} {
 		forEachWaitingCall(t, time.Minute, []string{"a"}, func(r *waitRig, done <-chan error) {
+			r.t.Logf("the member stops after %v", after)
 			time.Sleep(after)
 			r.members["a"].stop()
 			time.Sleep(45 * time.Second) // longer than Config.Timeout, but the session survives it
@@ -225,6 +227,7 @@ func TestWaitersSurviveARestart(t *testing.T) {
 func TestWaitersSurviveAPasswordRotation(t *testing.T) {
 	for _, memberFirst := range []bool{true, false} {
 		forEachWaitingCall(t, 30*time.Second, []string{"a", "b"}, func(r *waitRig, done <-chan error) {
+			r.t.Logf("the member's password changes first: %t", memberFirst)
 			steps := []func(){func() { r.savePassword("new") }, func() { r.password.Store("new") }}
 			if memberFirst {
 				steps[0], steps[1] = steps[1], steps[0]

@@ -179,7 +179,10 @@ func TestWatchWithData(t *testing.T) {
 		c := watching(t, n)
 		var got []client.Message
 		for m, err := range c.Watch(t.Context(), client.WatchOptions{Paths: []string{"/a", "/b"}, Recursive: true, Only: "data", Data: true}) {
-			if got = append(got, m); err != nil || len(got) == 3 {
+			if err != nil {
+				t.Fatalf("after %d messages, Watch() = %v, want 3 messages", len(got), err)
+			}
+			if got = append(got, m); len(got) == 3 {
 				break
 			}
 		}

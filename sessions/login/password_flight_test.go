@@ -51,7 +51,7 @@ func TestConcurrentLoginsWithTheSameCredentialsAreHashedOnce(t *testing.T) {
 			wg.Go(func() {
 				from := source{fmt.Sprint("user", n%accounts), fmt.Sprint("address", n%7)}
 				if got := p.check(t.Context(), from, password, "current", hasher.matches); got != want {
-					t.Errorf("check(%v, %q) = %d, want %d", from, password, got, want)
+					t.Errorf("check(%v, %q) = %v, want %v", from, password, got, want)
 				}
 			})
 		}
@@ -71,12 +71,12 @@ func TestAHashOutlivesTheLoginThatGaveUp(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 		defer cancel()
 		if got := p.check(ctx, source{"ann", "a"}, "p", "p", hasher.matches); got != overloaded {
-			t.Fatalf("check() that timed out = verdict %d, want %d (overloaded)", got, overloaded)
+			t.Fatalf("check() that timed out = %v, want overloaded", got)
 		}
 		time.Sleep(2 * time.Second)
 		began := time.Now()
 		if got := p.check(t.Context(), source{"ann", "a"}, "p", "p", hasher.matches); got != accepted || time.Since(began) > 0 {
-			t.Errorf("the next check() = verdict %d after %s, want %d (accepted) at once", got, time.Since(began), accepted)
+			t.Errorf("the next check() = %v after %s, want accepted at once", got, time.Since(began))
 		}
 	})
 }
@@ -100,7 +100,7 @@ func TestASharedHashKeepsTheRateLimitsOfEachAddress(t *testing.T) {
 				wg.Go(func() {
 					want := map[string]verdict{"guesser": rateLimited, "honest": accepted}[address]
 					if got := p.check(t.Context(), source{"ann", address}, "p", "p", matches); got != want {
-						t.Errorf("order %v: the correct password from the %s address = %d, want %d", order, address, got, want)
+						t.Errorf("order %v: the correct password from the %s address = %v, want %v", order, address, got, want)
 					}
 				})
 			}

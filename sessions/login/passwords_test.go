@@ -9,6 +9,11 @@ import (
 	"time"
 )
 
+// String names a verdict in the messages of failed tests.
+func (v verdict) String() string {
+	return map[verdict]string{accepted: "accepted", rejected: "rejected", rateLimited: "rateLimited", overloaded: "overloaded"}[v]
+}
+
 // loginFixture treats each hash as the password itself, and counts the comparisons.
 type loginFixture struct {
 	*testing.T
@@ -23,7 +28,7 @@ func (d *loginFixture) login(addr, user, password, hash string, want verdict) {
 		return hash == password && hash != ""
 	})
 	if got != want {
-		d.Errorf("login of %s from %s with %s = %d, want %d", user, addr, password, got, want)
+		d.Errorf("login of %s from %s with %s = %v, want %v", user, addr, password, got, want)
 	}
 }
 
@@ -104,12 +109,12 @@ func TestPasswordChecksAreBounded(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := l.check(t.Context(), source{"one more", "a"}, "p", "h", slow); got != overloaded {
-			t.Errorf("check() beyond MaxPasswordChecks = %d, want overloaded", got)
+			t.Errorf("check() beyond MaxPasswordChecks = %v, want overloaded", got)
 		}
 		close(release)
 		for range MaxPasswordChecks {
 			if got := <-verdicts; got != accepted {
-				t.Errorf("a queued check() = %d, want accepted", got)
+				t.Errorf("a queued check() = %v, want accepted", got)
 			}
 		}
 		if most > cap(l.slots) {

@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"reflect"
 	"strings"
@@ -37,7 +38,7 @@ func TestDocumentConvertsByTheTypeOfEachField(t *testing.T) {
 	_, c := cluster(t)
 	for i, source := range []any{file, want, file, &want} {
 		_, err := c.PutDocument(t.Context(), "/app", source, client.DocumentOptions{Prune: true, ListsAsChildren: i >= 2})
-		must(t, err)
+		succeed(t, fmt.Sprintf("PutDocument() of source %d", i), err)
 		var got Config
 		if _, err := c.Document(t.Context(), "/app", &got, client.Local); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("source %d was read as %+v, %v, want %+v", i, got, err, want)
@@ -62,7 +63,7 @@ func TestPutDocumentFormatsDurationsInUntypedValues(t *testing.T) {
 	_, c := cluster(t)
 	source := map[string]any{"timeout": time.Second, "retries": []any{time.Minute}, "pool": &Pool{time.Hour}, "unset": nil}
 	_, err := c.PutDocument(t.Context(), "/app", source, client.DocumentOptions{})
-	must(t, err)
+	succeed(t, "PutDocument() of a map with durations", err)
 	var got Config
 	want := Config{time.Second, []time.Duration{time.Minute}, Pool{time.Hour}}
 	if _, err := c.Document(t.Context(), "/app", &got, client.Local); err != nil || !reflect.DeepEqual(got, want) {
@@ -92,7 +93,7 @@ func TestWritingBackAStructWithEmptyMappingsChangesNothing(t *testing.T) {
 	_, err := c.PutDocument(t.Context(), "/app", file, client.DocumentOptions{Values: client.TypedValues})
 	must(t, err)
 	_, err = c.Document(t.Context(), "/app", &config, client.Local)
-	must(t, err)
+	succeed(t, "Document() of "+file, err)
 	written, err := c.PutDocument(t.Context(), "/app", config, client.DocumentOptions{Values: client.TextValues})
 	if err != nil || len(written.Changes) > 0 || config.Other != "" {
 		t.Errorf("writing back %+v returned %+v, %v, want no changes and an empty string in Other", config, written, err)

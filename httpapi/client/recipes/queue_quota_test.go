@@ -26,17 +26,17 @@ func TestAQueueAtItsHardQuotaCanBeDrained(t *testing.T) {
 	}
 
 	lock, err := worker.Lock(ctx, "/pay/cleanup", client.LockOptions{})
-	must(t, err)
-	must(t, lock.Unlock(ctx))
+	succeed(t, "Lock() at the quota", err)
+	succeed(t, "Unlock() at the quota", lock.Unlock(ctx))
 	failed, err := queue.Take(ctx, time.Minute)
-	must(t, err)
-	must(t, failed.Extend(ctx))
+	succeed(t, "Take() at the quota", err)
+	succeed(t, "Extend() at the quota", failed.Extend(ctx))
 	_, err = failed.MoveTo(ctx, "/pay/dead")
-	must(t, err)
+	succeed(t, "MoveTo() at the quota", err)
 	for range items - 1 {
 		item, err := queue.Take(ctx, time.Minute)
-		must(t, err)
-		must(t, item.Done(ctx))
+		succeed(t, "Take() while draining the queue", err)
+		succeed(t, "Done() while draining the queue", item.Done(ctx))
 	}
 	for path, want := range map[string]int64{"/pay/jobs": 0, "/pay/dead": 1} {
 		if got := server.State().Tree.Get(znode.MustPath(path)).NumChildren(); got != want {

@@ -3,6 +3,7 @@ package recipes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -33,12 +34,15 @@ func exists(s *clienttest.Server, path string) bool {
 	return s.State().Tree.Get(znode.MustPath(path)) != nil
 }
 
-func poll(t *testing.T, what string, done func() bool) {
+// poll waits until get returns want. what names the value in the message of a timeout.
+func poll[T comparable](t *testing.T, what string, want T, get func() T) {
 	t.Helper()
-	for ctx := testContext(t); !done(); time.Sleep(time.Millisecond) {
+	ctx := testContext(t)
+	for got := get(); got != want; got = get() {
 		if ctx.Err() != nil {
-			t.Fatal("timed out waiting until", what)
+			t.Fatalf("timed out: %s is %v, want %v", what, got, want)
 		}
+		time.Sleep(time.Millisecond)
 	}
 }
 
@@ -57,7 +61,7 @@ func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 	ctx := testContext(t)
 	s.Lose(1)
 	item, err := q.Take(ctx, time.Minute)
-	must(t, err)
+	succeed(t, "Take() with a lost response", err)
 	if err := item.DoneWith(ctx, client.CreateOp("/missing/result", nil, client.Making{})); !errors.Is(err, client.NoNode) {
 		t.Fatalf("DoneWith() with a failing op = %v, want the op's own error, no_node", err)
 	}
@@ -73,7 +77,7 @@ func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 		t.Errorf("DoneWith() of the earlier attempt = %v, want ErrTaken", err)
 	}
 	s.Lose(1)
-	must(t, next.DoneWith(ctx, result))
+	succeed(t, "DoneWith() with a lost response", next.DoneWith(ctx, result))
 	if exists(s, item.Path) || !exists(s, "/result") {
 		t.Errorf("after DoneWith(), the item exists = %t and /result exists = %t, want false and true", exists(s, item.Path), exists(s, "/result"))
 	}
@@ -92,8 +96,8 @@ func TestAQueueItemWithChildrenCanStillBeRemoved(t *testing.T) {
 		first, err := q.Take(ctx, time.Minute)
 		must(t, err)
 		_, err = q.TakeOnce(ctx)
-		must(t, err)
-		must(t, first.Done(ctx))
+		succeed(t, fmt.Sprintf("TakeOnce() of an item with %d children", children), err)
+		succeed(t, fmt.Sprintf("Done() of an item with %d children", children), first.Done(ctx))
 		q.RequiredSession = q.session.Owner
 		last, err := q.Take(ctx, time.Minute)
 		must(t, err)
@@ -144,18 +148,18 @@ func TestAQueueWorksOnAMemberWithoutItsRoutes(t *testing.T) {
 	ctx := testContext(t)
 	s.Before(withoutQueueRoutes)
 	item, err := q.Take(ctx, time.Minute)
-	must(t, err)
-	must(t, item.Extend(ctx))
-	must(t, item.ReturnAfter(ctx, time.Second))
+	succeed(t, "Take() without the queue routes", err)
+	succeed(t, "Extend() without the queue routes", item.Extend(ctx))
+	succeed(t, "ReturnAfter() without the queue routes", item.ReturnAfter(ctx, time.Second))
 	taken := make(chan error)
 	go func() {
 		item, err = q.Take(ctx, time.Minute)
 		taken <- err
 	}()
-	poll(t, "the worker waits", func() bool { return exists(s, "/jobs/line") })
+	poll(t, "the existence of the waiting worker's znode /jobs/line", true, func() bool { return exists(s, "/jobs/line") })
 	s.Advance(2 * time.Second)
-	must(t, <-taken)
-	must(t, item.Done(ctx))
+	succeed(t, "a waiting Take() without the queue routes", <-taken)
+	succeed(t, "Done() without the queue routes", item.Done(ctx))
 }
 
 // waysToTake are the ways in which a worker gets an item. Only the first leaves the choice to the member.
@@ -225,7 +229,7 @@ func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
 		}
 	})
 	_, err = q.TakeOnce(testContext(t))
-	must(t, err)
+	succeed(t, "TakeOnce() of an item that became readable", err)
 }
 
 // With three items whose ACLs deny a claim, Take asks for a long poll of more than one and at most three times
@@ -310,7 +314,9 @@ func TestAClaimThatSucceedsAfterTakeWasCanceledIsReleased(t *testing.T) {
 		t.Errorf("Take() = %v, want it to be canceled", err)
 	}
 	close(returned)
-	poll(t, "the claim has been created and released", func() bool { return s.State().Tree.Get(znode.MustPath("/jobs/item-0000000000")).Cversion() == 2 })
+	poll(t, "the item's Cversion, which counts the creation and the release of the claim,", 2, func() int64 {
+		return int64(s.State().Tree.Get(znode.MustPath("/jobs/item-0000000000")).Cversion())
+	})
 }
 
 // Backoff doubles the initial delay with each attempt, up to maxBackoff. An initial delay of zero or above maxBackoff

@@ -57,18 +57,28 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// awaitCondition waits for changes until the condition holds.
-func awaitCondition(ctx context.Context, t *testing.T, changed func() <-chan struct{}, holds func() bool) {
+// succeed is like must, for a call that the test is about rather than one of its setup.
+func succeed(t *testing.T, call string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s failed: %v, want it to succeed", call, err)
+	}
+}
+
+// awaitCondition waits for changes until check reports true. check also describes the state that it observed, and want
+// describes the awaited one.
+func awaitCondition(ctx context.Context, t *testing.T, changed func() <-chan struct{}, want string, check func() (got string, ok bool)) {
 	t.Helper()
 	for {
 		next := changed()
-		if holds() {
+		got, ok := check()
+		if ok {
 			return
 		}
 		select {
 		case <-next:
 		case <-ctx.Done():
-			t.Fatal("the condition never held")
+			t.Fatalf("timed out with %s, want %s", got, want)
 		}
 	}
 }
@@ -129,12 +139,15 @@ func TestMembersSurviveAnOutageAndMissNothing(t *testing.T) {
 		t.Errorf("during the outage, List() = %+v, want one member with data 1", l)
 	}
 	s.Before(nil)
-	awaitCondition(ctx, t, members.Changed, func() bool {
+	awaitCondition(ctx, t, members.Changed, "two members with the data 3 and 2", func() (string, bool) {
 		l := members.List()
-		return len(l) == 2 && string(l[0].Data) == "3" && string(l[1].Data) == "2"
+		return fmt.Sprintf("List() = %q", l), len(l) == 2 && string(l[0].Data) == "3" && string(l[1].Data) == "2"
 	})
 	must(t, owner.Close(ctx))
-	awaitCondition(ctx, t, members.Changed, func() bool { return len(members.List()) == 1 })
+	awaitCondition(ctx, t, members.Changed, "one member after the session was closed", func() (string, bool) {
+		l := members.List()
+		return fmt.Sprintf("List() = %q", l), len(l) == 1
+	})
 }
 
 // Join takes over a name that an earlier session still holds. The znode keeps the new session's data and owner after
@@ -144,7 +157,7 @@ func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	ctx := testContext(t)
 	before, after := session(t, c), session(t, c)
 	must(t, Join(ctx, before, "/services", Member{"a", []byte("old")}))
-	must(t, Join(ctx, after, "/services", Member{"a", []byte("new")}))
+	succeed(t, "Join() with the name of an earlier session", Join(ctx, after, "/services", Member{"a", []byte("new")}))
 	must(t, before.Close(ctx))
 	if z, err := c.Get(ctx, "/services/a", client.Linearizable); err != nil || string(z.Data) != "new" || z.Stat.EphemeralOwner != after.Owner {
 		t.Errorf("Get() = %+v, %v, want the data \"new\" and the new session's owner %s", z, err, after.Owner)
@@ -157,7 +170,7 @@ func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
 	f, err := Follow(ctx, c, "/app")
-	must(t, err)
+	succeed(t, "Follow() of a missing znode", err)
 	if _, ok := f.Get("/app"); ok || f.Children("/app") != nil {
 		t.Errorf("before /app exists, Get() found it = %t and Children() = %#v, want false and nil", ok, f.Children("/app"))
 	}
@@ -166,7 +179,9 @@ func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	}
 	s.Apply(znode.DeleteOp(znode.MustPath("/app/b")))
 	last := s.State().Zxid
-	awaitCondition(ctx, t, f.Changed, func() bool { return f.Zxid() >= uint64(last) })
+	awaitCondition(ctx, t, f.Changed, fmt.Sprintf("at least %d", last), func() (string, bool) {
+		return fmt.Sprintf("Zxid() = %d", f.Zxid()), f.Zxid() >= uint64(last)
+	})
 	data, ok := f.Get("/app/a/x")
 	if string(data) != "of /app/a/x" || !ok || !slices.Equal(f.Children("/app"), []string{"a"}) || !slices.Equal(f.Children("/app/a"), []string{"x"}) {
 		t.Errorf("the copy has the data %q (found = %t) and the children %v and %v, want \"of /app/a/x\", [a] and [x]", data, ok, f.Children("/app"), f.Children("/app/a"))
@@ -194,21 +209,22 @@ func TestValueIgnoresInvalidData(t *testing.T) {
 	v, err := FollowValue(ctx, c, "/limit", read)
 	must(t, err)
 	defer v.Close()
+	state := func() string { return fmt.Sprintf("Get() = %d and Err() = %v", v.Get(), v.Err()) }
 	_, err = c.Put(ctx, "/limit", []byte("many"), client.Any())
 	must(t, err)
-	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() != nil })
+	awaitCondition(ctx, t, v.Changed, "a parse error", func() (string, bool) { return state(), v.Err() != nil })
 	if v.Get() != 1 {
 		t.Errorf("after invalid data, Get() = %d, want the previous value 1", v.Get())
 	}
 	_, err = c.Put(ctx, "/limit", []byte("2"), client.Any())
 	must(t, err)
-	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 2 })
+	awaitCondition(ctx, t, v.Changed, "2 and nil", func() (string, bool) { return state(), v.Err() == nil && v.Get() == 2 })
 	// A znode that is created again starts at version 0, and must not be mistaken for older data.
 	_, err = c.Delete(ctx, "/limit", client.Any())
 	must(t, err)
 	_, err = c.Create(ctx, "/limit", []byte("3"), client.Persistent)
 	must(t, err)
-	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 3 })
+	awaitCondition(ctx, t, v.Changed, "3 and nil", func() (string, bool) { return state(), v.Err() == nil && v.Get() == 3 })
 }
 
 // Wait blocks while the barrier is raised, even if the barrier's data changes, and returns once it is lifted or if it
@@ -217,9 +233,9 @@ func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
 	b := NewBarrier(c, "/the/barrier")
-	must(t, b.Wait(ctx))
-	must(t, b.Raise(ctx))
-	must(t, b.Raise(ctx))
+	succeed(t, "Wait() at a barrier that was never raised", b.Wait(ctx))
+	succeed(t, "Raise()", b.Raise(ctx))
+	succeed(t, "a second Raise()", b.Raise(ctx))
 	through := make(chan error, 1)
 	go func() { through <- b.Wait(ctx) }()
 	asked := func() (n int) {
@@ -243,9 +259,9 @@ func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 		t.Fatal("Wait returned while the barrier was raised:", err)
 	default:
 	}
-	must(t, b.Lift(ctx))
-	must(t, <-through)
-	must(t, b.Lift(ctx))
+	succeed(t, "Lift()", b.Lift(ctx))
+	succeed(t, "Wait() at a barrier that was then lifted", <-through)
+	succeed(t, "a second Lift()", b.Lift(ctx))
 }
 
 // In each of five consecutive rounds on the same path, Enter returns only after all four participants have called
@@ -292,7 +308,7 @@ func TestDeadParticipantDoesNotBlockADoubleBarrier(t *testing.T) {
 	must(t, <-both)
 	go func() { both <- inA.Leave(ctx) }()
 	must(t, b.Close(ctx))
-	must(t, <-both)
+	succeed(t, "Leave() after the other participant's session was closed", <-both)
 
 	short, cancel := context.WithCancel(ctx)
 	go func() { both <- inA.Enter(short) }()
@@ -347,7 +363,7 @@ func TestAQueueDeliversEachItemToExactlyOneWorker(t *testing.T) {
 			s.Lose(1)
 		}
 		_, err := q.Put(ctx, []byte(data))
-		must(t, err)
+		succeed(t, "Put() of item "+data, err)
 	}
 	workers.Wait()
 	if len(got) != items {
@@ -400,10 +416,10 @@ func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 			t.Errorf("marking the lost item as %s returned %v, want ErrTaken with its path", what, err)
 		}
 	}
-	must(t, i.Return(ctx))
+	succeed(t, "the second worker's Return()", i.Return(ctx))
 	i, err = slow.Take(ctx, time.Minute)
-	must(t, err)
-	must(t, i.Done(ctx))
+	succeed(t, "Take() of the returned item", err)
+	succeed(t, "Done() of the returned item", i.Done(ctx))
 }
 
 // On a member without the queue routes, a new item is delivered to one of 20 waiting workers, and only one other worker
@@ -507,13 +523,16 @@ func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 	ctx, s := testContext(t), session(t, c)
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	awaitDeletion := func(path string) { must(t, NewBarrier(c, path).Wait(ctx)) }
+	awaitDeletion := func(path string) {
+		t.Helper()
+		succeed(t, "waiting for the deletion of "+path, NewBarrier(c, path).Wait(ctx))
+	}
 
 	lock, err := s.Mutex("/lock").Lock(ctx)
 	must(t, err)
 	_ = lock.Unlock(ended)
 	awaitDeletion(lock.Path)
-	must(t, lock.Unlock(ctx)) // A retry must not report that the lock was lost.
+	succeed(t, "a second Unlock()", lock.Unlock(ctx)) // A retry must not report that the lock was lost.
 
 	together := NewDoubleBarrier(s, "/together", 1)
 	must(t, together.Enter(ctx))
@@ -523,7 +542,7 @@ func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 
 	barrier := NewBarrier(c, "/barrier")
 	must(t, barrier.Raise(ctx))
-	must(t, barrier.Lift(ended))
+	succeed(t, "Lift() with a canceled context", barrier.Lift(ended))
 
 	q := NewQueue(s, "/queue")
 	_, err = q.Put(ctx, nil)
@@ -531,13 +550,13 @@ func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Second} {
 		item, err := q.Take(ctx, time.Hour)
 		must(t, err)
-		must(t, item.ReturnAfter(ended, delay))
+		succeed(t, fmt.Sprintf("ReturnAfter(%v) with a canceled context", delay), item.ReturnAfter(ended, delay))
 	}
 
 	_, err = s.SetWatch(ctx, "/", client.WatchPersistent)
 	must(t, err)
-	must(t, s.RemoveWatch(ended, "/", ""))
-	must(t, s.Close(ended))
+	succeed(t, "RemoveWatch() with a canceled context", s.RemoveWatch(ended, "/", ""))
+	succeed(t, "Close() with a canceled context", s.Close(ended))
 }
 
 // An event omits its data if a later write has superseded it. The local copy of a subtree then keeps the znode's old

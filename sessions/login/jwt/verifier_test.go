@@ -43,6 +43,7 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 		path := jwttest.WriteIssuers(t, first)
 		m, entry := newMember(t, path), string(must(os.ReadFile(path)))
 		rewrite := func(text string) {
+			t.Logf("the issuers file becomes %q", text)
 			jwttest.WriteFile(t, path, text)
 			time.Sleep(3 * time.Second)
 		}

@@ -67,7 +67,7 @@ func (m *member) accept(token string) *login.Identity {
 	m.t.Helper()
 	id, err := m.logIn(token)
 	if err != nil {
-		m.t.Fatalf("Token() = %v, want success", err)
+		m.t.Fatalf("Token(%s) = %v, want success", describe(token), err)
 	}
 	return id
 }
@@ -76,8 +76,17 @@ func (m *member) accept(token string) *login.Identity {
 func (m *member) reject(token, want string) {
 	m.t.Helper()
 	if id, err := m.logIn(token); err == nil || err.Transient || !strings.Contains(err.Detail, want) || id.Who() != "" {
-		m.t.Errorf("Token() = %#v with the identities %q, want a final error with %q", err, identities(id), want)
+		m.t.Errorf("Token(%s) = %#v with the identities %q, want a final error with %q", describe(token), err, identities(id), want)
 	}
+}
+
+// describe returns the beginning of a JWT's decoded header and claims.
+func describe(token string) string {
+	header, rest, _ := strings.Cut(token, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	h, _ := base64.RawURLEncoding.DecodeString(header)
+	p, _ := base64.RawURLEncoding.DecodeString(payload)
+	return fmt.Sprintf("%.100s %.200s", h, p)
 }
 
 func identities(id *login.Identity) string {

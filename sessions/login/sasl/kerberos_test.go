@@ -135,13 +135,18 @@ func (c *kerberosClient) readReply(t testing.TB, token []byte) {
 func (c *kerberosClient) begin(t testing.TB, s *Server) (_ login.SASLMechanism, offer []byte) {
 	t.Helper()
 	e := s.Begin()
-	step := must(e.Step(c.firstToken()))
+	step, err := e.Step(c.firstToken())
+	if err != nil {
+		t.Fatalf("Step() with a valid ticket of encryption type %d = %v, want nil", c.serviceKey.KeyType, err)
+	}
 	if c.options.At(flags.APOptionMutualRequired) == 1 {
 		c.readReply(t, step.Token)
-		step = must(e.Step(nil))
+		if step, err = e.Step(nil); err != nil {
+			t.Fatalf("Step() that acknowledges the server's reply = %v, want nil", err)
+		}
 	}
 	var token gssapi.WrapToken
-	err := token.Unmarshal(step.Token, true)
+	err = token.Unmarshal(step.Token, true)
 	if signed, _ := token.Verify(c.wrapKey, keyusage.GSSAPI_ACCEPTOR_SEAL); err != nil || !signed || token.Payload[0] != noSecurityLayer || step.Valid != nil {
 		t.Fatalf("Step() = %+v (decoding error %v, signed: %t), want a signed offer of no security layer and no login yet", step, err, signed)
 	}

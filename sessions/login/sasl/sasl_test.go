@@ -77,13 +77,17 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 
 		text := string(must(os.ReadFile(r.jaas)))
 		change(r.jaas, text[:len(text)/3])
-		must(digestLogin("kafka", "hunter2"))
+		if _, err := digestLogin("kafka", "hunter2"); err != nil {
+			t.Fatalf("after the JAAS file was broken, a login failed: %v, want the old users to stay", err)
+		}
 		if n := strings.Count(r.log.String(), "level=ERROR"); n != 1 {
 			t.Errorf("a broken file is reported %d times, want once:\n%s", n, &r.log)
 		}
 
 		change(r.jaas, strings.Replace(text, "hunter2", "hunter3", 1))
-		must(digestLogin("kafka", "hunter3"))
+		if _, err := digestLogin("kafka", "hunter3"); err != nil {
+			t.Fatalf("a login with the changed password failed: %v, want it to succeed", err)
+		}
 		if _, err := digestLogin("kafka", "hunter2"); err == nil || kafka.Valid() {
 			t.Errorf("the old password gives %v, and its login is valid: %t, want an error and false", err, kafka.Valid())
 		}
