@@ -236,7 +236,7 @@ func (s *server) follow(target, login string, opened func(), word string) string
 			return all.String()
 		}
 	}
-	s.t.Fatalf("the stream %s (login %q) returned %s and ended, want a line with %q:\n%s", target, login, res.Status, word, all.String())
+	s.t.Fatalf("the stream %s (login %q) returned %s, then ended or timed out, want a line with %q:\n%s", target, login, res.Status, word, all.String())
 	return ""
 }
 

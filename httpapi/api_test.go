@@ -12,7 +12,7 @@ import (
 func TestInvalidConfigsAreRejected(t *testing.T) {
 	n := apitest.NewNode()
 	defer n.Close()
-	for _, tt := range []struct {
+	for i, tt := range []struct {
 		want   string
 		change func(*apitest.Config)
 	}{
@@ -37,7 +37,7 @@ func TestInvalidConfigsAreRejected(t *testing.T) {
 		cfg := n.Config()
 		tt.change(&cfg)
 		if _, err := cfg.NewAPI(); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("NewAPI() returned the error %v, want one with %q", err, tt.want)
+			t.Errorf("case %d: NewAPI() returned the error %v, want one with %q", i, err, tt.want)
 		}
 	}
 }

@@ -176,9 +176,9 @@ func TestDocumentCompareAndSwapCoversEveryKey(t *testing.T) {
 		s.do(putApp+"?dry_run=true\n\na: 2").has("ETag", tag)
 		s.do(checkApp(tag)).is(200)
 		rivals <- rival
-		s.do(putApp+"\nIf-Match: "+tag+"\n\na: 2").fails(412, wire.BadVersion)
-		s.do(putApp+"\nIf-Match: "+tag+"\n\na: 1").fails(412, wire.BadVersion)
-		s.do(checkApp(tag)).fails(412, wire.BadVersion)
+		for _, request := range []string{putApp + "\nIf-Match: " + tag + "\n\na: 2", putApp + "\nIf-Match: " + tag + "\n\na: 1", checkApp(tag)} {
+			s.do(request).inCase("after a rival %v of %s", rival.Kind, rival.Path).fails(412, wire.BadVersion)
+		}
 	}
 	s.do(putApp+"?prune=true\nIf-Match: "+s.documentTag()+"\n\na: 1").is(200).has("ETag", s.documentTag())
 	s.do(getApp).wantBody(`{"a":1}` + "\n")

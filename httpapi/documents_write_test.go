@@ -34,7 +34,7 @@ func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 		s.do(getApp).wantBody(`{"flags":{"beta":"true"},"none":{},"pin":1234}` + "\n")
 		s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).wantBody(document)
 		s.do(strings.Replace(undo, "LAST", fmt.Sprint(last.Transaction), 1)).is(200)
-		s.do(getApp).wantBody(document)
+		s.do(getApp).inCase("after %.60q", undo).wantBody(document)
 	}
 	if again := read[wire.DocumentWritten](s.do(putApp + "\n\n" + document)); again.Transaction != 0 {
 		t.Errorf("a write without changes returned the transaction %d, want 0", again.Transaction)
@@ -119,7 +119,7 @@ func TestAnEmptyNameDoesNotPruneTheTree(t *testing.T) {
 		s.do(slash+"\n\na: 1").fails(400, wire.BadArguments)
 		s.do("GET /v1/znodes/b").is(200)
 		s.do(meant + "\n\na: 1").is(200)
-		s.do("GET /v1/znodes/b").is(404)
+		s.do("GET /v1/znodes/b").inCase("after %q", meant).is(404)
 	}
 }
 

@@ -22,10 +22,10 @@ func (a testResponse) found() (paths []string, end wire.FindEnd) {
 	a.is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	lines := strings.Split(strings.TrimSuffix(a.body, "\n"), "\n")
 	for _, line := range lines[:len(lines)-1] {
-		f := read[wire.Found](testResponse{t: a.t, body: line})
+		f := read[wire.Found](testResponse{t: a.t, request: a.request, body: line})
 		paths = append(paths, strings.TrimSuffix(f.Path+"="+f.Excerpt, "="))
 	}
-	return paths, read[wire.FindEnd](testResponse{t: a.t, body: lines[len(lines)-1]})
+	return paths, read[wire.FindEnd](testResponse{t: a.t, request: a.request, body: lines[len(lines)-1]})
 }
 
 // GET /v1/find searches the names and data in a subtree without regard to case, or only one of the two with the

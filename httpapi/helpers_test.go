@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -82,7 +83,7 @@ func start(t *testing.T, change ...func(*apitest.Config)) *server {
 // testResponse is an HTTP response, with methods for assertions.
 type testResponse struct {
 	t       *testing.T
-	request string
+	request string // describes the request in failure messages
 	status  int
 	header  http.Header
 	body    string
@@ -110,16 +111,23 @@ func (s *server) do(request string) testResponse {
 		}
 		r.Header.Add(name, value)
 	}
+	label := lines[0]
+	if len(lines) > 1 {
+		label += fmt.Sprintf(", headers %#.300q", strings.Join(lines[1:], "; "))
+	}
+	if body != "" {
+		label += fmt.Sprintf(", %d-byte body %#.200q", len(body), body)
+	}
 	res, err := s.client.Do(r)
 	if err != nil {
-		s.t.Fatalf("requesting %s: %v", lines[0], err)
+		s.t.Fatalf("requesting %s: %v", label, err)
 	}
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
-		s.t.Fatalf("reading the response to %s: %v", lines[0], err)
+		s.t.Fatalf("reading the response to %s: %v", label, err)
 	}
-	return testResponse{s.t, lines[0], res.StatusCode, res.Header, string(b)}
+	return testResponse{s.t, label, res.StatusCode, res.Header, string(b)}
 }
 
 // is checks the status.

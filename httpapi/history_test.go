@@ -480,7 +480,7 @@ func TestUndoRejectsAWrongTransaction(t *testing.T) {
 	s.do("POST /v1/revert?transaction=2").fails(404, wire.NoNode)
 	for _, budget := range []int64{0, 1 << 20} { // The history is discarded, and then starts again.
 		s.SetSettings(znode.Settings{HistoryBytes: budget})
-		s.do("POST /v1/revert/a?transaction=1").fails(410, wire.HistoryExpired)
+		s.do("POST /v1/revert/a?transaction=1").inCase("with a history of %d bytes", budget).fails(410, wire.HistoryExpired)
 	}
 }
 

@@ -31,8 +31,8 @@ func TestReleaseByFencingTokenSparesALaterHold(t *testing.T) {
 	second := s.lock(o, "a")
 	for _, state := range []*znode.State{nil, stale} {
 		s.Fail(apitest.Faults{Old: state})
-		s.do(release).fails(412, wire.BadVersion)
-		s.do(release+"\nIdempotency-Key: k").fails(412, wire.BadVersion)
+		s.do(release).inCase("lagging: %t", state != nil).fails(412, wire.BadVersion)
+		s.do(release+"\nIdempotency-Key: k").inCase("lagging: %t", state != nil).fails(412, wire.BadVersion)
 		s.Fail(apitest.Faults{})
 		s.requireHolder(second)
 	}

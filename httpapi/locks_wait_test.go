@@ -113,8 +113,8 @@ func TestLaggingMemberReleasesALock(t *testing.T) {
 	for _, old := range []*znode.State{nothing, earlier} {
 		s.lock(o, "a")
 		s.Fail(apitest.Faults{Old: old})
-		s.do("DELETE /v1/locks/a" + as(o)).is(204)
-		s.do("DELETE /v1/locks/a"+as(o)).fails(404, wire.NoNode)
+		s.do("DELETE /v1/locks/a"+as(o)).inCase("the stale state has an entry: %t", old == earlier).is(204)
+		s.do("DELETE /v1/locks/a"+as(o)).inCase("the stale state has an entry: %t", old == earlier).fails(404, wire.NoNode)
 		s.Fail(apitest.Faults{})
 	}
 }

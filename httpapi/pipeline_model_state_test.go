@@ -228,10 +228,10 @@ func (y *modelTxn) differsPlain(a testResponse) string {
 	var got wire.TxnResult
 	if a.body != "" {
 		if err := json.Unmarshal([]byte(a.body), &p); err != nil {
-			return err.Error()
+			return fmt.Sprintf("decoding the response %q: %v", a.body, err)
 		}
 		if err := json.Unmarshal([]byte(a.body), &got); err != nil {
-			return err.Error()
+			return fmt.Sprintf("decoding the response %q: %v", a.body, err)
 		}
 	}
 	v := txnOutcome{Code: "ok", Replayed: a.header.Get("Idempotent-Replayed") == "true", Failed: -1, Version: -1}

@@ -78,7 +78,8 @@ func (l *phase) run(one, piped *server) []string {
 	if l.protocol != "" {
 		lines = l.pipe(piped)
 		if len(lines) != len(l.txns) {
-			return append(differences, fmt.Sprintf("got %d results, want one for each transaction", len(lines)))
+			differences[0] = fmt.Sprintf("the pipeline returned %d lines, want one for each of the %d transactions", len(lines), len(l.txns))
+			return differences
 		}
 	}
 	for i := range l.txns {
@@ -99,7 +100,7 @@ func (l *phase) run(one, piped *server) []string {
 			continue
 		}
 		if lines[i].Line != y.line || string(lines[i].ID) != y.id {
-			differences[i] = "wrong line number or ID: " + lines[i].raw
+			differences[i] = fmt.Sprintf("the pipeline returned %s, want line %d with the ID %q", lines[i].raw, y.line, y.id)
 			return differences
 		}
 		differences[i] = differ("the line", y.outcomeOf(&lines[i]), want)
