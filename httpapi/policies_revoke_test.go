@@ -10,14 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )
 
+// When a new policy denies the watched path, the server ends the stream with a bookmark, and a reconnect gets 403.
 func TestAStreamEndsWhenAPolicyDeniesItsPath(t *testing.T) {
 	tier.Race(t)
-	s := start(t, withSuperuser)
+	// Without heartbeats, the server sends a bookmark only when it ends the stream.
+	s := start(t, withSuperuser, func(c *apitest.Config) { c.Heartbeat = time.Hour })
 	opened := func() {
 		s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
 		s.do("PUT /v1/znodes/vault/" + secretMarker + "?parents=true" + basic("ann")).is(201)
