@@ -217,11 +217,12 @@ func TestDamagedStateIsRefused(t *testing.T) {
 }
 
 func checkDamageIsDetected(t *testing.T, b []byte) {
+	format := b[len(stateMagic)]
 	for n := range b {
-		wantCorrupt(t, b[:n], "cut to %d bytes", n)
+		wantCorrupt(t, b[:n], "format %d, cut to %d bytes", format, n)
 	}
-	wantCorrupt(t, append(bytes.Clone(b), 0), "one extra byte")
-	wantCorrupt(t, append(bytes.Clone(b), b...), "twice")
+	wantCorrupt(t, append(bytes.Clone(b), 0), "format %d, with one extra byte", format)
+	wantCorrupt(t, append(bytes.Clone(b), b...), "format %d, repeated twice", format)
 	for i := range b {
 		masks := []byte{1 << (i % 8)}
 		if i < 16 { // The header determines how the rest is read.
@@ -230,7 +231,7 @@ func checkDamageIsDetected(t *testing.T, b []byte) {
 		for _, mask := range masks {
 			damaged := bytes.Clone(b)
 			damaged[i] ^= mask
-			wantCorrupt(t, damaged, "byte %d xor %#x", i, mask)
+			wantCorrupt(t, damaged, "format %d, byte %d xor %#x", format, i, mask)
 		}
 	}
 }

@@ -180,8 +180,11 @@ func TestSessionAtTheEphemeralLimitClosesInOneTransaction(t *testing.T) {
 	z := r.Zxid()
 	r.do(CloseSessionOp(key("ann")))
 	rec := r.last()
-	if r.Zxid() != z+1 || r.tree.Len() != 1 || rec == nil || len(rec.Events) != LegacySessionEphemerals+2 {
-		t.Fatalf("closing took %d transactions and left %d znodes, want 1 and 1, with an event for every ephemeral", r.Zxid()-z, r.tree.Len())
+	if r.Zxid() != z+1 || r.tree.Len() != 1 || rec == nil {
+		t.Fatalf("closing took %d transactions, left %d znodes and was recorded = %t, want 1, 1 and true", r.Zxid()-z, r.tree.Len(), rec != nil)
+	}
+	if len(rec.Events) != LegacySessionEphemerals+2 {
+		t.Fatalf("closing recorded %d events, want %d: one for each ephemeral, the parent and the session", len(rec.Events), LegacySessionEphemerals+2)
 	}
 	for i, e := range rec.Events[:LegacySessionEphemerals] {
 		if want := fmt.Sprintf("NodeDeleted /%010d closed", i); e.text() != want {

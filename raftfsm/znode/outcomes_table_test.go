@@ -87,8 +87,9 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 						t.Fatalf("the retry of order %d after another client's flood was applied again, want a replay", i)
 					}
 				}
-				if !r.onceAs(pair.flood(299), "flood 299", op).Replayed || r.onceAs(pair.flood(0), "flood 0", op).Replayed {
-					t.Error("the flood did not lose its oldest outcome and keep its newest")
+				newest, oldest := r.onceAs(pair.flood(299), "flood 299", op).Replayed, r.onceAs(pair.flood(0), "flood 0", op).Replayed
+				if !newest || oldest {
+					t.Errorf("Replayed = %t for the flood's newest write and %t for its oldest, want true and false", newest, oldest)
 				}
 			})
 		}
@@ -203,8 +204,11 @@ func TestTheOutcomeTableMatchesANaiveModel(t *testing.T) {
 					t.Fatalf("find(%d) = outcome %d, %t; want outcome %d", want.key[0], got.zxid, ok, want.zxid)
 				}
 			}
-			if len(table.byKey) != len(list) || len(list) > 0 && table.byExpiry.first().client != list[0].client {
-				t.Fatalf("the indexes do not match the %d outcomes", len(list))
+			if len(table.byKey) != len(list) {
+				t.Fatalf("the index has %d keys, want %d", len(table.byKey), len(list))
+			}
+			if len(list) > 0 && table.byExpiry.first().client != list[0].client {
+				t.Fatalf("the next outcome to expire belongs to client %v, want %v", table.byExpiry.first().client, list[0].client)
 			}
 			if rapid.IntRange(0, 3).Draw(t, "view") == 0 {
 				view, want := table.view(), slices.Clone(list)
@@ -221,8 +225,11 @@ func wantOutcomes(t *rapid.T, o *Outcomes, want []listedOutcome) {
 	slices.SortStableFunc(want, func(a, b listedOutcome) int { return cmp.Compare(a.client, b.client) })
 	i := 0
 	for got := range o.all() {
-		if i >= len(want) || got.zxid != want[i].zxid || !bytes.Equal(got.body, want[i].body) {
-			t.Fatalf("outcome %d has the zxid %d, which differs from the model", i, got.zxid)
+		if i >= len(want) {
+			t.Fatalf("the view yields an extra outcome with zxid %d, want only %d outcomes", got.zxid, len(want))
+		}
+		if sameBody := bytes.Equal(got.body, want[i].body); got.zxid != want[i].zxid || !sameBody {
+			t.Fatalf("outcome %d has the zxid %d, and its body equals the model's = %t, want %d and true", i, got.zxid, sameBody, want[i].zxid)
 		}
 		i++
 	}

@@ -162,8 +162,8 @@ func TestOutcomesExpireUnlessTheirSessionIsAlive(t *testing.T) {
 	for now := int64(2 * OutcomeTime); now < later; now += 1000 {
 		r.at(now).once(fmt.Sprint(now), check("/"))
 	}
-	if !r.onceInSession("ann", "ann's", create("/b")).Replayed || !r.once("bob", open).Replayed {
-		t.Error("the outcome of a live session expired")
+	if write, opening := r.onceInSession("ann", "ann's", create("/b")).Replayed, r.once("bob", open).Replayed; !write || !opening {
+		t.Errorf("after an hour, Replayed = %t for a write in a live session and %t for the opening of one, want true for both", write, opening)
 	}
 	if got := r.State().Outcomes.Len(); got != OutcomeTime/1000+1+2 {
 		t.Errorf("%d outcomes are kept, want %d", got, OutcomeTime/1000+3)
@@ -222,12 +222,14 @@ func TestTheOldestOutcomeIsEvictedBeyondMaxOutcomes(t *testing.T) {
 		one.key = keyFor(i)
 		r.outcomes.store(noClient, one)
 	}
-	if n := r.State().Outcomes.Len(); n != MaxOutcomes || !r.once("ann's", open).Replayed || !again(0).Replayed {
-		t.Errorf("%d outcomes are stored, want MaxOutcomes, including the oldest", n)
+	n := r.State().Outcomes.Len()
+	if oldest, second := r.once("ann's", open).Replayed, again(0).Replayed; n != MaxOutcomes || !oldest || !second {
+		t.Errorf("at the limit, %d outcomes are stored, and Replayed = %t and %t for the two oldest, want %d, true and true", n, oldest, second, MaxOutcomes)
 	}
 	again(MaxOutcomes)
-	if n := r.State().Outcomes.Len(); n != MaxOutcomes || r.once("ann's", open).Replayed {
-		t.Errorf("%d outcomes are stored, want MaxOutcomes, without the oldest", n)
+	n = r.State().Outcomes.Len()
+	if oldest := r.once("ann's", open).Replayed; n != MaxOutcomes || oldest {
+		t.Errorf("beyond the limit, %d outcomes are stored, and Replayed = %t for the oldest, want %d and false", n, oldest, MaxOutcomes)
 	}
 	for i := range 3 {
 		if again(i+3).Replayed != true {
@@ -297,10 +299,16 @@ func TestMachinesFromOneStateHaveIndependentOutcomes(t *testing.T) {
 	}
 	two.once("other", create("/other"))
 	one.once("more", create("/more"))
-	if !one.once("more", create("/more")).Replayed || !two.once("other", create("/other")).Replayed || two.once("more", create("/more")).Replayed {
-		t.Error("a machine lost its own outcome or replayed that of the other")
+	if first, second := one.once("more", create("/more")).Replayed, two.once("other", create("/other")).Replayed; !first || !second {
+		t.Errorf("Replayed = %t and %t when two machines retry their own writes, want true for both", first, second)
 	}
-	if !r.once("next", create("/next")).Replayed || !bytes.Equal(before, encode(t, s)) {
-		t.Error("the original machine lost its outcome, or the shared state changed")
+	if two.once("more", create("/more")).Replayed {
+		t.Error("a machine replayed the outcome of another machine's write")
+	}
+	if !r.once("next", create("/next")).Replayed {
+		t.Error("the original machine did not replay its own write")
+	}
+	if !bytes.Equal(before, encode(t, s)) {
+		t.Error("writes on the machines changed their shared initial state")
 	}
 }

@@ -190,6 +190,7 @@ func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 	tier.Slow(t)
 	outcomes := make(map[string]int)
 	for _, seed := range tier.SeedRange(t, 20) {
+		t.Logf("seed %d", seed)
 		q := &quotaModel{rig: limitedRig(t, 4000+int64(seed%20)*500), rand: rand.New(rand.NewPCG(seed, 0)), quotas: map[string]QuotaLimits{}, outcomes: outcomes}
 		q.newSession()
 		backup := q.State()

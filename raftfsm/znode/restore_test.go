@@ -162,6 +162,7 @@ func TestStateAboveMaxRestoredZxidIsNotRestorable(t *testing.T) {
 // Restoring a random backup over a random state gives a consistent state with a higher zxid and no ephemerals.
 func TestRestoresOfManyStates(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 60) {
+		t.Logf("seed %d", seed)
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		r := newRig(t)
 		r.at(1000)
