@@ -202,6 +202,9 @@ func TestWaitersKeepWaitingAfterAFailover(t *testing.T) {
 		time.Sleep(25 * time.Second)
 		r.members["a"].frozen.Store(true)
 		time.Sleep(2 * time.Minute)
+		if len(done) > 0 {
+			r.t.Fatalf("the call returned %v before the awaited change, want it to keep waiting", <-done)
+		}
 		r.release()
 		r.expect(done, time.Millisecond, nil)
 	})
@@ -431,6 +434,9 @@ func TestBarrierWaitOutlastsALongOutage(t *testing.T) {
 		time.Sleep(time.Minute)
 		cluster.members["a"].stop()
 		time.Sleep(20 * time.Minute)
+		if len(waited) > 0 {
+			t.Fatalf("Wait() = %v while the barrier was raised, want it to keep waiting", <-waited)
+		}
 		cluster.members["a"].down.Store(false)
 		if err := barrier.Lift(t.Context()); err != nil {
 			t.Fatalf("after the outage, Lift() = %v, want nil", err)

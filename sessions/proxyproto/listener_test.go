@@ -163,13 +163,15 @@ func TestSilentConnectionsAreBoundedAndDelayNoOther(t *testing.T) {
 	})
 }
 
-// A connection from a proxy that sends nothing within HeaderTimeout is accepted with the proxy's own address.
+// A connection from a proxy that sends nothing within HeaderTimeout is accepted with the proxy's own address. A
+// header that arrives later is ordinary input.
 func TestAnIdleConnectionIsTreatedAsDirect(t *testing.T) {
 	withListener(t, func(f *fixture) {
+		const header = "PROXY TCP4 192.0.2.1 10.0.0.2 50000 2181\r\n"
 		conn := f.dial(proxyHost)
 		time.Sleep(2 * HeaderTimeout)
-		io.WriteString(conn, "GET")
-		f.wantAccepted("10.0.0.1:0", "GET")
+		io.WriteString(conn, header+strings.Repeat("x", len(header))) // The padding is read if the header is removed.
+		f.wantAccepted("10.0.0.1:0", header)
 	})
 }
 
