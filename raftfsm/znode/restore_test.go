@@ -110,7 +110,7 @@ func TestRestoreOverALaterStateInvalidatesChangedZnodes(t *testing.T) {
 			t.Errorf("stat of %s = %+v, want the version and ctime of %+v with all zxids at %d", p, s, was, z)
 		}
 	}
-	for range tag.Version {
+	for range tag.Version - r.stat("/a").Version { // Reach the tag's version, so that only the czxid differs.
 		r.do(set("/a", "again"))
 	}
 	r.wantRejected(BadVersion, "/a", set("/a", "lost", tag))
@@ -389,6 +389,11 @@ func TestSeedAppliesOnlyToANewState(t *testing.T) {
 	seeded := newestMachine(5000, OpenSessionOp(SessionKey{1}, 10_000))
 	if ended, ok := seeded.Seed(seed); !ok || len(ended) != 1 {
 		t.Fatalf("Seed() = %v, %t, want one ended session", ended, ok)
+	}
+	for p, want := range map[Path]string{Root: "top", p: "first"} {
+		if n := seeded.State().Tree.Get(p); n == nil || n.Data() != want {
+			t.Errorf("after Seed(), %s is %+v, want the data %q", p, n, want)
+		}
 	}
 	for n := range seeded.State().Tree.All() {
 		if stat := n.Stat(); stat.Czxid != ClockZxid(5000)+1 || stat.Mzxid != stat.Czxid || stat.Ctime != 5000 {

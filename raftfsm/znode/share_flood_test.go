@@ -90,7 +90,7 @@ func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing
 }
 
 // Replaced access policies are kept to authorize reads of past states. When policy changes in two subtrees together
-// exceed MaxFormerPolicyBytes, the owner of a third subtree can still read its past.
+// exceed MaxFormerPolicyBytes, their past becomes unreadable, but the owner of a third subtree can still read its own.
 func TestTwoSubtreesThatFloodTheFormerPoliciesCloseOnlyTheirOwnHistory(t *testing.T) {
 	tier.Slow(t)
 	r := newPolicyRig(t)
@@ -103,7 +103,13 @@ func TestTwoSubtreesThatFloodTheFormerPoliciesCloseOnlyTheirOwnHistory(t *testin
 		r.grant(fmt.Sprint("/teams/search/", n, name), "search")
 		r.grant(fmt.Sprint("/teams/mail/", n, name), "search")
 	}
-	if s := decode(t, r.encoded()); !s.CouldRead(callerNamed(t, "pay"), path("/teams/pay/key"), early) {
+	s := decode(t, r.encoded())
+	for _, p := range []string{"/teams/search/key", "/teams/mail/key"} {
+		if s.CouldRead(callerNamed(t, "search"), path(p), early) {
+			t.Errorf("CouldRead(search, %s) = true after the policy changes in that subtree, want false", p)
+		}
+	}
+	if !s.CouldRead(callerNamed(t, "pay"), path("/teams/pay/key"), early) {
 		t.Error("CouldRead(pay, /teams/pay/key) = false after policy changes in other subtrees, want true")
 	}
 }

@@ -90,17 +90,17 @@ func TestStaleOrEarlyReapIsRejected(t *testing.T) {
 	r.wantRejectedAt(minute, NotEmpty, seen)
 	r.do(remove("/c/y"))
 	r.do(set("/c", "x"))
-	r.wantRejectedAt(minute, BadVersion, seen)
+	r.wantRejectedAt(2*minute, BadVersion, seen) // The container has expired, so only its version protects it.
 	r.do(remove("/c"))
-	r.wantRejectedAt(minute, NoNode, seen)
+	r.wantRejectedAt(2*minute, NoNode, seen)
 	r.do(container("/c"), create("/c/x"), remove("/c/x"))
-	r.wantRejectedAt(minute, BadVersion, seen)
+	r.wantRejectedAt(3*minute, BadVersion, seen) // The new container has expired too, and differs only in its czxid.
 
 	t.Log("the log's time decides whether a znode is due")
 	newRig(t).wantRejectedAt(1000*minute, BadVersion, ReapOp(Root, version(0)))
-	r.do(set("/t", "x")) // at one minute
-	r.wantRejectedAt(minute+9, BadVersion, ReapOp(path("/t"), version(1)))
-	r.at(minute + 10).do(ReapOp(path("/t"), version(1)))
+	r.do(set("/t", "x")) // at three minutes
+	r.wantRejectedAt(3*minute+9, BadVersion, ReapOp(path("/t"), version(1)))
+	r.at(3*minute + 10).do(ReapOp(path("/t"), version(1)))
 
 	t.Log("ephemeral and persistent znodes are never reaped")
 	r.open("ann")
