@@ -116,15 +116,16 @@ func TestARestoreReplacesTheTreeOnAllMembers(t *testing.T) {
 			before := c.Converge()
 			z, err := restore(c, through, time.Minute, b)
 			if err != nil || z <= before.Zxid || z <= b.Zxid {
-				t.Fatalf("Restore() returned zxid %d, want more than the cluster's %d and the backup's %d (error: %v)", z, before.Zxid, b.Zxid, err)
+				t.Fatalf("Restore() through %s = zxid %d, %v, want a zxid above the cluster's %d and the backup's %d", c.Name(through), z, err, before.Zxid, b.Zxid)
 			}
 			// The new tree is immediately visible on the member that acknowledged the restore.
 			if s, err := c.Node(through).State(); err != nil || s.Zxid < z || !restored(t, s, b) {
-				t.Fatalf("State() after Restore() = %v, %v, want the restored tree", s, err)
+				t.Fatalf("State() of %s after its Restore() = %+v, %v, want the restored tree at zxid %d or later", c.Name(through), s, err, z)
 			}
 			s := c.Converge()
 			if !restored(t, s, b) || s.History.Floor() != z || s.History.Restored() != z {
-				t.Errorf("the event buffer starts at %d and records a restore at %d, want the restored tree and %d for both", s.History.Floor(), s.History.Restored(), z)
+				t.Errorf("after a restore through %s, /which is %q, and the event buffer starts at zxid %d and records a restore at %d; want %q, and %d for both",
+					c.Name(through), data(s, "/which"), s.History.Floor(), s.History.Restored(), newTree, z)
 			}
 			if r := mustPropose(t, c, 0, znode.PutOp(path("/after"), "")); r.Zxid != z+1 {
 				t.Errorf("the first write after the restore at %d has zxid %d, want the next zxid", z, r.Zxid)
@@ -134,7 +135,7 @@ func TestARestoreReplacesTheTreeOnAllMembers(t *testing.T) {
 				c.WaitReady()
 			}
 			if s := c.Converge(); !restored(t, s, b) || s.Tree.Get(path("/after")) == nil {
-				t.Error("the restored tree or the later write was lost in the restarts")
+				t.Errorf("after the restarts, /which is %q and /after exists = %t, want %q and true", data(s, "/which"), s.Tree.Get(path("/after")) != nil, newTree)
 			}
 		})
 	}
@@ -172,7 +173,7 @@ func TestWritesContinueDuringARestore(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		z, err := restore(c, 1, time.Minute, b)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Restore() during writes = %v, want nil", err)
 		}
 		time.Sleep(50 * time.Millisecond)
 		close(stop)
@@ -312,14 +313,14 @@ func TestAMemberThatMissedARestoreCatchesUp(t *testing.T) {
 			c.Crash(away)
 			leader := c.WaitLeader()
 			if _, err := restore(c, leader, time.Minute, b); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Restore() with one member down = %v, want nil", err)
 			}
 			for i := range 300 {
 				mustPropose(t, c, leader, znode.PutOp(path(fmt.Sprintf("/after%d", i)), strings.Repeat("x", 1000)))
 			}
 			c.Start(away)
 			if s := c.Converge(); !restored(t, s, b) {
-				t.Error("the cluster has the old tree, want the restored one")
+				t.Errorf("with a snapshot every %d bytes, the cluster has the old tree, want the restored one", snapshotBytes)
 			}
 			if got, want := c.SnapshotReads(away) > 0, snapshotBytes < 1<<30; got != want {
 				t.Errorf("with a snapshot every %d bytes, the member read a snapshot: %t, want %t", snapshotBytes, got, want)
@@ -338,7 +339,7 @@ func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 			before[i] = c.SnapshotIndex(i)
 		}
 		if _, err := restore(c, 0, time.Minute, b); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Restore() of a backup larger than the snapshot threshold = %v, want nil", err)
 		}
 		applied := c.Node(0).Stats().AppliedIndex
 		mustPropose(t, c, 0, znode.PutOp(path("/after"), ""))
@@ -347,7 +348,7 @@ func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 				if index := c.SnapshotIndex(i); index == before[i] {
 					return false
 				} else if index < applied {
-					t.Fatalf("a snapshot was taken at index %d, before the restore ended at %d", index, applied)
+					t.Fatalf("%s took a snapshot at index %d, want none before the end of the restore at index %d", c.Name(i), index, applied)
 				}
 			}
 			return true
@@ -454,18 +455,18 @@ func TestSessionsEndWithARestore(t *testing.T) {
 		}
 		z, err := restore(c.Cluster, 1, time.Minute, b)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Restore() with live sessions = %v, want nil", err)
 		}
 		s := c.Converge()
 		for i, h := range all {
 			if l, err := c.keepalive(h, (i+1)%3, time.Second); err != nil || l.Alive || l.Reason != znode.Killed {
-				t.Errorf("a keepalive after the restore: %+v, %v, want a killed session", l, err)
+				t.Errorf("a keepalive of session %s after the restore = %+v, %v, want a killed session", h.owner, l, err)
 			}
 			if end := s.Sessions.Ended(h.owner); end == nil || end.Zxid != z || end.Reason != znode.Killed {
 				t.Errorf("the end of session %s is recorded as %+v, want a kill at zxid %d", h.owner, end, z)
 			}
 			if r, err := c.proposeAs(h, i, time.Second, ephemeral("/late")); err != nil || r.Code != znode.SessionExpired {
-				t.Errorf("creating an ephemeral after the restore: %+v, %v, want SessionExpired", r, err)
+				t.Errorf("creating an ephemeral through %s after the restore = %+v, %v, want SessionExpired", c.Name(i), r, err)
 			}
 		}
 		h := c.open(0, time.Second)
@@ -494,7 +495,7 @@ func TestAMemberThatIsTooOldStopsARestore(t *testing.T) {
 				t.Errorf("Restore() through %s = %v, want ErrOldMember naming m1", c.Name(i), err)
 			}
 			if got := c.Node(i).Stats().LastIndex; got != last {
-				t.Errorf("the refused restore added %d log entries, want 0", got-last)
+				t.Errorf("the refused restore through %s added %d log entries, want 0", c.Name(i), got-last)
 			}
 		}
 		version[1].Store(0)

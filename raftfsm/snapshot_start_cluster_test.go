@@ -50,7 +50,7 @@ func TestAMemberWithOnlyDamagedSnapshotsDoesNotStart(t *testing.T) {
 		c.DamageSnapshots(0)
 		var refused *guard.StoreError
 		if err := c.TryStart(0); !errors.As(err, &refused) || refused.Reason != guard.ReasonDamaged {
-			t.Errorf("TryStart() = %v, want ReasonDamaged", err)
+			t.Errorf("TryStart() with only damaged snapshots = %v, want a StoreError with ReasonDamaged", err)
 		}
 	})
 }
@@ -66,7 +66,7 @@ func TestAMemberThatStartsWithoutAQuorumRefusesLocalReads(t *testing.T) {
 		for range 10 { // This spans several failed elections.
 			time.Sleep(time.Second)
 			if _, err := c.Node(0).State(); !errors.Is(err, command.ErrAlone) || !errors.Is(err, command.ErrBehind) {
-				t.Fatalf("State() = %v, want ErrAlone and ErrBehind", err)
+				t.Fatalf("State() without a quorum = %v, want ErrAlone and ErrBehind", err)
 			}
 		}
 		c.Start(1)

@@ -46,7 +46,7 @@ func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	}
 	var damaged *guard.StoreError
 	if _, err := restoreNewest(f, raft.NewInmemStore(), snaps, ""); !errors.Is(err, ErrTooOld) || errors.As(err, &damaged) {
-		t.Errorf("restoreNewest() = %v, want ErrTooOld and no StoreError", err)
+		t.Errorf("restoreNewest() = %v (a StoreError: %t), want ErrTooOld and no StoreError", err, errors.As(err, new(*guard.StoreError)))
 	}
 }
 

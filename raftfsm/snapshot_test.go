@@ -56,7 +56,7 @@ func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		if err := compress(&out, tt.data); err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s: compress() = %v, want nil", tt.name, err)
 		}
 		if frames := bytes.Count(out.Bytes(), []byte(rawFrameHeader)); frames != tt.rawFrames || out.Len() > tt.maxBytes {
 			t.Errorf("%s: %d bytes with %d raw frames, want at most %d with %d", tt.name, out.Len(), frames, tt.maxBytes, tt.rawFrames)

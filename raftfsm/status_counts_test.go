@@ -63,7 +63,7 @@ func TestWritesSessionsAndWatchesAreCounted(t *testing.T) {
 			}
 		}
 		if n := counts(c.Cluster, (leader+2)%3).Transactions - elsewhere.Transactions; n != 12 {
-			t.Errorf("%d transactions were applied, want 12", n)
+			t.Errorf("the member that proposed nothing counted %d applied transactions, want 12", n)
 		}
 	})
 }
@@ -115,10 +115,10 @@ func TestStatsTrackAPartitionAndAnElection(t *testing.T) {
 		})
 		s = c.Node(away).Stats()
 		if s.Counts.Leaders != before.Leaders+1 || s.PeersUp != 2 || s.Members != 3 || s.Voters != 3 || s.LastContact > time.Second {
-			t.Errorf("the stats are %+v after the partition, and the counts were %+v; want one more leader, 2 peers, 3 voters and recent contact", s, before)
+			t.Errorf("the stats are %+v after the partition, and the counts were %+v; want one more leader, 2 peers, 3 members, 3 voters and contact within 1s", s, before)
 		}
 		if s.Counts.PeersLost < 2 {
-			t.Errorf("%d connections were lost, want at least 2", s.Counts.PeersLost)
+			t.Errorf("the isolated member counted %d lost connections, want at least 2", s.Counts.PeersLost)
 		}
 
 		c.Crash(leader)

@@ -40,7 +40,8 @@ func TestReportsCoverAllReachableMembers(t *testing.T) {
 				r := reports[name]
 				if r.Zxid != z || !r.Ready || r.AppliedIndex == 0 || r.Znodes != 2 || r.DataBytes != 4 || r.Version != "of "+name ||
 					r.Streams != uint64(10*(j+1)) || r.UptimeMs == 0 {
-					t.Errorf("m%d got from %s the report %+v, want a ready member at zxid %d with 2 znodes, 4 bytes and its own version and streams", i, name, r, z)
+					t.Errorf("m%d got from %s the report %+v, want a ready member at zxid %d with 2 znodes, 4 bytes, version %q, %d streams, an applied index and an uptime",
+						i, name, r, z, "of "+name, 10*(j+1))
 				}
 			}
 		}
@@ -57,13 +58,13 @@ func TestReportsCoverAllReachableMembers(t *testing.T) {
 			t.Errorf("the leader reports zxid %d, want %d", reports[c.Name(leader)].Zxid, z)
 		}
 		if reports, names, _ := collectReports(c, away); len(names) != 1 || reports[c.Name(away)].Zxid >= z {
-			t.Errorf("the isolated member got the reports %v, want only its own, with a stale zxid", reports)
+			t.Errorf("the isolated member got the reports %+v, want only its own, with a zxid below %d", reports, z)
 		}
 
 		c.Heal()
 		c.Converge()
 		if reports, names, _ := collectReports(c, leader); len(names) != 3 || reports[c.Name(away)].Zxid != z {
-			t.Errorf("after the partition, the leader got the reports %v, want three current ones", reports)
+			t.Errorf("after the partition, the leader got the reports %+v, want three, with %s at zxid %d", reports, c.Name(away), z)
 		}
 		c.Crash(away)
 		if _, names, took := collectReports(c, leader); len(names) != 2 || took > 2*time.Second {
@@ -83,7 +84,7 @@ func TestConcurrentCallersOfReportsDoNotDelayEachOther(t *testing.T) {
 		for range 500 {
 			all.Go(func() {
 				if reports := c.Node(leader).Reports(context.Background()); len(reports) != 2 {
-					t.Errorf("Reports() returned %d reports, want 2", len(reports))
+					t.Errorf("Reports() with one member isolated returned %d reports, want 2", len(reports))
 				}
 			})
 		}

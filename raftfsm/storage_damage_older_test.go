@@ -86,7 +86,7 @@ func TestFilesOfAnOlderReleaseGetChecksums(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
 		dir, _ := unpackFixture(t, folder)
 		if err := errors.Join(raftfsm.CheckFolder(dir), openFixture(t, dir).Close(), raftfsm.CheckFolder(dir)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s: checking, opening and rechecking the undamaged directory failed: %v, want no error", folder, err)
 		}
 		paths, err := filepath.Glob(filepath.Join(dir, guard.SnapshotDir, "*", guard.SnapshotMetaFile))
 		if err != nil || len(paths) == 0 {

@@ -77,7 +77,7 @@ func usedDirectory(t *testing.T, version uint8) string {
 		noError(t, s.Stable.SetUint64(keyVoted, 1))
 		for deadline := time.Now().Add(time.Minute); version >= command.VersionOf(znode.Version9Rules) && !refusesOlderPrograms(t, dir); {
 			if !n.sleep(time.Millisecond) || time.Now().After(deadline) {
-				t.Fatal("a new cluster did not upgrade its data directory")
+				t.Fatal("the data directory of a new cluster still admits older programs, want it upgraded within a minute")
 			}
 		}
 	})

@@ -115,7 +115,7 @@ func TestOneSlowFollowerDoesNotDelayWritesThroughOtherMembers(t *testing.T) {
 			mustPropose(t, c, quick, sequential("x"))
 		}
 		if took := time.Since(start); took > 200*time.Millisecond {
-			t.Errorf("40 writes took %v, want at most 200ms", took)
+			t.Errorf("with one slow follower, 40 writes through the other members took %v, want at most 200ms", took)
 		}
 		c.Disk(slow).Slow(0)
 		c.Converge()
@@ -141,7 +141,7 @@ func TestALeaderLowOnSpaceRefusesWritesThatGrowTheState(t *testing.T) {
 				znode.CreateOp(path("/d"), "", znode.Persistent), znode.PutOp(path("/a"), "more"), znode.SetOp(path("/a"), "more"),
 			} {
 				if r, err := propose(t, c, i, 10*time.Second, op); !errors.Is(err, command.ErrDiskFull) {
-					t.Errorf("%s through %s: %v, %v, want ErrDiskFull", op.Kind, c.Name(i), r, err)
+					t.Errorf("with the leader low on space, %s through %s = %+v, %v, want ErrDiskFull", op.Kind, c.Name(i), r, err)
 				}
 			}
 		}
@@ -222,7 +222,7 @@ func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 				time.Sleep(5 * time.Second) // Let the stopped member's goroutines finish.
 				c.Start(victim)
 				if s := c.Converge(); data(s, "/a") != "after" {
-					t.Errorf("/a is %q, want \"after\"", data(s, "/a"))
+					t.Errorf("after the stopped member restarted, /a is %q, want \"after\"", data(s, "/a"))
 				}
 			})
 		})
@@ -250,7 +250,7 @@ func TestStateAtWaitsForItsZxid(t *testing.T) {
 		time.Sleep(time.Second)
 		select {
 		case at := <-got:
-			t.Fatalf("StateAt() returned zxid %d before the requested one was written", at)
+			t.Fatalf("StateAt(%d) returned zxid %d, want it to wait until the requested zxid is written", z+2, at)
 		default:
 		}
 		mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "3"))

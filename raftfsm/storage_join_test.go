@@ -26,7 +26,7 @@ func TestADirectoryRemembersTheClusterThatItJoined(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	f, err := open(t, FolderConfig{Dir: dir, Name: "d", Join: sampleJoin()})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the first OpenFolder() of a joining member = %v, want nil", err)
 	}
 	if !f.Joined || f.Cluster != "c0ffee" || !slices.Equal(f.Members, threeMembers()) {
 		t.Errorf("the first OpenFolder() = %+v, want a joined directory of cluster c0ffee with three members", f)
@@ -37,10 +37,10 @@ func TestADirectoryRemembersTheClusterThatItJoined(t *testing.T) {
 	// Later starts need no settings, and ignore a different member list.
 	for _, members := range [][]Member{nil, threeMembers()[:1]} {
 		if f, err = open(t, FolderConfig{Dir: dir, Members: members}); err != nil {
-			t.Fatal(err)
+			t.Fatalf("a later OpenFolder() with the members %v = %v, want nil", members, err)
 		}
 		if !f.Joined || f.Name != "d" || f.Cluster != "c0ffee" || !slices.Equal(f.Members, threeMembers()) {
-			t.Errorf("a later OpenFolder() = %+v, want the name, cluster and members of the first", f)
+			t.Errorf("a later OpenFolder() with the members %v = %+v, want a joined directory with the name, cluster and members of the first", members, f)
 		}
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
@@ -79,7 +79,7 @@ func TestAnEmptyDirectoryCannotJoinAsAnExistingVoter(t *testing.T) {
 	j.Members[0].Voter = false
 	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Join: j})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("joining as a listed non-voter = %v, want nil", err)
 	}
 	if err := f.Close(); err != nil {
 		t.Errorf("Close() = %v, want nil", err)
@@ -103,7 +103,7 @@ func TestFilesOfAnInterruptedFirstStartAreIgnored(t *testing.T) {
 	}
 	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Members: threeMembers()})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("OpenFolder() with a leftover join file = %v, want nil", err)
 	}
 	if f.Joined || f.Cluster != ClusterID(threeMembers()) {
 		t.Errorf("OpenFolder() = %+v, want a founder's directory that ignores the leftover join file", f)

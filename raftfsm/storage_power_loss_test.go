@@ -43,7 +43,7 @@ func TestAnUnsyncedEntryFoundAtStartupSurvivesAPowerLoss(t *testing.T) {
 		c.Start(away)
 		s, err := linearizable(t, c, away, time.Minute)
 		if err != nil || data(s, "/a") != "acknowledged" {
-			t.Errorf("after the power loss, /a is %q, %v, want the acknowledged value", data(s, "/a"), err)
+			t.Errorf("a read after the power loss returned %s, %v, want the acknowledged value", describeData(s, "/a"), err)
 		}
 	})
 }

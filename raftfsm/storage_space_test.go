@@ -35,7 +35,7 @@ func TestDiskUsageOfOtherMembersIsNotAttributedToOtherPrograms(t *testing.T) {
 	} {
 		now := diskShare{bytes: disk - tt.taken, used: used}
 		if got := now.lostSince(diskShare{bytes: disk}, tt.otherMembers); got != tt.want {
-			t.Errorf("%s: other programs took %d bytes, want %d", name, got, tt.want)
+			t.Errorf("%s: lostSince() = %d bytes taken by other programs, want %d", name, got, tt.want)
 		}
 	}
 }

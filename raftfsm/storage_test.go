@@ -57,11 +57,11 @@ func TestClusterIDDependsOnRaftAddressesButNotOnOrderOrURLs(t *testing.T) {
 	slices.Reverse(reversed)
 	reversed[0].URL = "http://elsewhere"
 	if ClusterID(reversed) != id {
-		t.Error("ClusterID() changed with the order or a URL, want it unchanged")
+		t.Errorf("ClusterID() with another order and URL = %s, want %s as before", ClusterID(reversed), id)
 	}
 	ms[1].RaftAddr = "b:8"
 	if ClusterID(ms) == id {
-		t.Error("ClusterID() did not change with a Raft address")
+		t.Errorf("ClusterID() with another Raft address is still %s, want a different ID", id)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestADirectoryKeepsTheIdentityOfItsFirstStart(t *testing.T) {
 	}
 	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Members: threeMembers()})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the first OpenFolder() with a member list = %v, want nil", err)
 	}
 	if f.Name != "a" || f.Cluster != ClusterID(threeMembers()) || !slices.Equal(f.Members, threeMembers()) {
 		t.Errorf("the first OpenFolder() = %+v, want the configured name, cluster and members", f)
@@ -106,13 +106,13 @@ func TestADirectoryKeepsTheIdentityOfItsFirstStart(t *testing.T) {
 	// Later starts read the name from the directory, and ignore a different member list.
 	f, err = open(t, FolderConfig{Dir: dir, Members: threeMembers()[:1]})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the second OpenFolder(), without a name and with other members = %v, want nil", err)
 	}
 	if f.Name != "a" || f.Cluster != ClusterID(threeMembers()) || !slices.Equal(f.Members, threeMembers()) {
 		t.Errorf("the second OpenFolder() = %+v, want the name, cluster and members of the first", f)
 	}
 	if last, err := f.Logs.LastIndex(); last != 1 || err != nil {
-		t.Errorf("LastIndex() = %d, %v, want 1", last, err)
+		t.Errorf("LastIndex() after the second start = %d, %v, want 1", last, err)
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)

@@ -113,7 +113,7 @@ func (s *expectedResets) begin(i int, f properties.Filter, from znode.Zxid, rese
 	s.resets[rec] = resets
 	sub, err := s.c.hubs[i].Load().Subscribe(watch.Filter(f), from)
 	if err != nil {
-		s.t.Fatal(err)
+		s.t.Fatalf("Subscribe(%v, %d) on %s = %v, want nil", f, from, s.c.Name(i), err)
 	}
 	rec.Resume(from, s.c.Name(i))
 	never := time.Now().Add(time.Hour)

@@ -38,16 +38,18 @@ func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 					}
 				}
 				f := newOfflineFSM()
-				f.fatal = func(err error) { t.Errorf("after an erasure of %s and %s, the replay halted: %v", erased, name, err) }
+				f.fatal = func(err error) {
+					t.Errorf("after an erasure of %s that used %d zxids, and %s, the replay halted: %v", erased, usedZxid, name, err)
+				}
 				if err := f.install(&view{state: m.State(), index: 1, term: 1}); err != nil {
 					t.Fatal(err)
 				}
 				f.resolveErasures(logs)
 				if err := (&replayed{index: 1, term: 1}).apply(f, logs, uint64(1+len(commands))); err != nil {
-					t.Fatal(err)
+					t.Fatalf("replaying an erasure of %s that used %d zxids, and %s, failed: %v, want no error", erased, usedZxid, name, err)
 				}
 				if got := f.machine.State().Tree.Get(balance).Czxid(); got != created {
-					t.Errorf("after an erasure of %s and %s, the next znode has the czxid %d, want %d", erased, name, got, created)
+					t.Errorf("after an erasure of %s that used %d zxids, and %s, the next znode has the czxid %d, want %d", erased, usedZxid, name, got, created)
 				}
 			}
 		}

@@ -112,7 +112,7 @@ func TestANewClusterServesOnlyUnderTheNewestRules(t *testing.T) {
 					defer cancel()
 					s, err := c.Node(leader).Linearizable(ctx)
 					if err != nil {
-						t.Fatal(err)
+						t.Fatalf("the first Linearizable() in a cluster of %d members = %v, want nil", members, err)
 					}
 					wantNewestRules(t, s)
 				})

@@ -92,7 +92,7 @@ func openFixture(t *testing.T, dir string) *raftfsm.Folder {
 	t.Helper()
 	f, err := raftfsm.OpenFolder(raftfsm.FolderConfig{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal error: %v", err) }})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("OpenFolder() of an older program's directory = %v, want nil", err)
 	}
 	return f
 }
@@ -112,7 +112,7 @@ func startFixture(t *testing.T, dir string, cfg raftfsm.Config) (*raftfsm.Node, 
 	cfg.Now = func() time.Time { return time.Now().Add(ahead) }
 	n, err := raftfsm.Open(cfg)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Open() on an older program's directory = %v, want nil", err)
 	}
 	return n, f
 }
@@ -134,32 +134,33 @@ func checkUpgradedFixture(t *testing.T, folder string, zxid znode.Zxid) {
 	dir, want := unpackFixture(t, folder)
 	old, err := znode.DecodeState(bytes.NewReader(want))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("DecodeState() of the older program's state = %v, want nil", err)
 	}
 	for start := range 2 {
 		n, f := startFixture(t, dir, raftfsm.Config{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		s, err := n.Linearizable(ctx)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("start %d: Linearizable() = %v, want nil", start, err)
 		}
 		old.Rules, old.Lineage = s.Rules, s.Lineage // A single member raises its version at once.
 		if start == 0 && (!bytes.Equal(encodedState(t, s), encodedState(t, old)) || s.Digest() != old.Digest() || s.Zxid != zxid) {
-			t.Errorf("the state is\n%.400s\nwant\n%.400s", encodedState(t, s), encodedState(t, old))
+			t.Errorf("after the upgrade, the state has zxid %d, digest %x and the encoding\n%.400q\nwant zxid %d, digest %x and\n%.400q",
+				s.Zxid, s.Digest(), encodedState(t, s), zxid, old.Digest(), encodedState(t, old))
 		}
 		if start == 1 && data(s, "/new") != "x" {
-			t.Error("the write after the upgrade was lost in the restart")
+			t.Errorf("after the restart, /new is %q, want the x that was written after the upgrade", data(s, "/new"))
 		}
 		r, err := n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/new"), "x")}})
 		if err != nil || r.Zxid != old.Zxid+znode.Zxid(start)+1 {
-			t.Errorf("a write after the upgrade: %+v, %v, want the next zxid", r, err)
+			t.Errorf("start %d: a write = %+v, %v, want zxid %d", start, r, err, old.Zxid+znode.Zxid(start)+1)
 		}
 		tick := time.NewTicker(time.Millisecond)
 		for n.Stats().DigestZxid < r.Zxid && ctx.Err() == nil {
 			<-tick.C
 		}
 		if n.Stats().DigestZxid < r.Zxid {
-			t.Errorf("the member recorded no digest of zxid %d or later within a minute of the write", r.Zxid)
+			t.Errorf("start %d: the latest digest is of zxid %d, want %d or later within a minute", start, n.Stats().DigestZxid, r.Zxid)
 		}
 		tick.Stop()
 		cancel()

@@ -107,7 +107,7 @@ func TestASingleMemberHoldsTheUpgrade(t *testing.T) {
 				wantHeld(t, c, version)
 			}
 			if err := c.Node(0).Upgrade(t.Context()); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Upgrade() from version %d = %v, want nil", version, err)
 			}
 			if s := c.States()[0]; s.Rules != znode.NewestRules || s.Settings.QuotaBytes == 0 {
 				t.Errorf("after an upgrade from version %d, the rules are %d and the settings %+v, want the newest rules and a quota", version, s.Rules, s.Settings)
@@ -152,7 +152,8 @@ func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 			s := c.Converge()
 			_, err := s.Past(path("/config"), znode.AtZxid(first), znode.Scope{})
 			if kept := err == nil; kept == diverged || !s.Versions.Enabled() || data(s, "/config") != "final" {
-				t.Errorf("with diverged histories (%t), reading the past gives %v, and /config holds %q; want an error only if they diverged, and \"final\"", diverged, err, data(s, "/config"))
+				t.Errorf("diverged = %t: Past() = %v, the history is enabled = %t, and /config holds %q; want an error only if the histories diverged, true and \"final\"",
+					diverged, err, s.Versions.Enabled(), data(s, "/config"))
 			}
 		})
 	}

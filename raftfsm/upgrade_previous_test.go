@@ -34,18 +34,18 @@ func TestADirectoryThatHungAnEarlierReleaseWorks(t *testing.T) {
 		n, f := startFixture(t, dir, raftfsm.Config{HoldUpgrade: hold, SnapshotBytes: 256 << 10})
 		s, err := n.Linearizable(ctx)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Linearizable() with HoldUpgrade = %t returned %v, want nil", hold, err)
 		}
 		if s.Versions.Since().Zxid != 0 || s.Versions.Bytes() == 0 {
-			t.Errorf("the history starts at zxid %d and has %d bytes, want a non-empty history from zxid 0", s.Versions.Since().Zxid, s.Versions.Bytes())
+			t.Errorf("with HoldUpgrade = %t, the history starts at zxid %d and has %d bytes, want a non-empty history from zxid 0", hold, s.Versions.Since().Zxid, s.Versions.Bytes())
 		}
 		for p, value := range want {
 			if got := data(s, p); got != value {
-				t.Errorf("%s holds %.20q, want %.20q", p, got, value)
+				t.Errorf("with HoldUpgrade = %t, %s holds %d bytes (%.20q), want %d bytes (%.20q)", hold, p, len(got), got, len(value), value)
 			}
 			want[p] += "."
 			if _, err := n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.SetOp(path(p), want[p])}}); err != nil {
-				t.Fatal(err)
+				t.Fatalf("with HoldUpgrade = %t, a write to %s returned %v, want nil", hold, p, err)
 			}
 		}
 		if err := errors.Join(n.Close(), f.Close()); err != nil {
@@ -79,7 +79,7 @@ func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
 		s, err = n.State()
 	}
 	if err := errors.Join(err, n.Close(), f.Close()); err != nil {
-		t.Fatal(err)
+		t.Fatalf("writing until a snapshot and stopping with HoldUpgrade failed: %v, want no error", err)
 	}
 	if n.ClusterVersion() != previousVersion || s.Format() != previousVersion {
 		t.Errorf("the cluster version is %d and the state format %d, want %d", n.ClusterVersion(), s.Format(), previousVersion)
@@ -103,7 +103,7 @@ func TestStrayDirectoriesAmongTheSnapshotsAreNoDamage(t *testing.T) {
 		n, f := startFixture(t, dir, raftfsm.Config{})
 		_, err := n.Linearizable(t.Context())
 		if err := errors.Join(err, n.Close(), f.Close(), raftfsm.CheckFolder(dir)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading, stopping or CheckFolder() with stray directories among the snapshots failed: %v, want no error", err)
 		}
 	}
 }

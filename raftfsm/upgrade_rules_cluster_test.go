@@ -40,7 +40,8 @@ func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 			for i := range c.Len() {
 				r, err := c.Node(i).Propose(ctx, &znode.Txn{Session: &key, Ops: []znode.Op{op}})
 				if err != nil || (r.Code == znode.NodeExists) != (want >= znode.Version3Rules) {
-					t.Errorf("an ephemeral put on a persistent znode through %s: %+v, %v, want NodeExists only from Version3Rules on", c.Name(i), r, err)
+					t.Errorf("under rules %d, an ephemeral put on a persistent znode through %s = %+v, %v, want NodeExists only from rules %d on",
+						want, c.Name(i), r, err, znode.Version3Rules)
 				}
 				if s, err := c.Node(i).State(); err != nil || s.Rules != want {
 					t.Errorf("%s uses rules %d, %v; want %d", c.Name(i), s.Rules, err, want)
@@ -67,7 +68,7 @@ func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 			w.halt()
 			time.Sleep(10*time.Second - writing)
 			for id := range w.unknown {
-				t.Errorf("write %s has an unknown outcome, want a definite one during a rolling restart", id)
+				t.Errorf("write %s has an unknown outcome, want a definite one while %s restarts with version %d", id, c.Name(i), to)
 			}
 		}
 		for to := uint8(3); to <= command.LogVersion; to++ {

@@ -75,7 +75,7 @@ func TestARollingUpgradeKeepsTheOldLogVersionUntilTheLastMemberIsUpgraded(t *tes
 			c.WaitReady()
 			w.halt()
 			for id := range w.unknown {
-				t.Errorf("write %s has an unknown outcome, want a definite one during a rolling restart", id)
+				t.Errorf("write %s has an unknown outcome, want a definite one while %s restarts with version %d", id, c.Name(i), version)
 			}
 		}
 		// lead transfers leadership to a member, so that both versions get to write entries.
@@ -185,7 +185,7 @@ func TestAVersionOneMemberUsesNoNewerFormats(t *testing.T) {
 					continue
 				}
 				if err := e.Decode(l.Data); err != nil {
-					t.Fatal(err)
+					t.Fatalf("Decode() of entry %d of %s = %v, want nil", l.Index, c.Name(i), err)
 				}
 				for _, b := range e.Commands {
 					if b[0] > 3 {

@@ -55,7 +55,7 @@ func TestAFounderThatLostItsDirectoryDoesNotVoteForALaggingMember(t *testing.T) 
 		c.Crash(leader)
 		c.Restart(lost)
 		if s, err := linearizable(t, c, lost, time.Minute); err != nil || data(s, "/x") != "acknowledged" {
-			t.Errorf("a read on the recovered member (error: %v) did not return the acknowledged value", err)
+			t.Errorf("a read on the recovered member returned %s, %v, want the acknowledged value", describeData(s, "/x"), err)
 		}
 		c.Start(leader)
 		c.Converge()
@@ -75,7 +75,7 @@ func TestAClusterBootstrapsWithoutALateMember(t *testing.T) {
 		mustPropose(t, c, 0, znode.PutOp(path("/x"), "x"))
 		c.Start(2)
 		if s := c.Converge(); data(s, "/x") != "x" {
-			t.Errorf("/x is %q, want x", data(s, "/x"))
+			t.Errorf("after the late member started, /x is %q, want x", data(s, "/x"))
 		}
 		leader := c.Leader()
 		c.Crash(leader)
@@ -162,13 +162,13 @@ func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 			c.Crash(0)
 			wantNoLeader(t, c, time.Minute)
 			if !c.Logged("m0 had data since this member started") {
-				t.Error("the log does not name the survivor")
+				t.Errorf("%d members: no member logged \"m0 had data since this member started\", want the log to name the survivor", size)
 			}
 
 			c.Empty(0) // The operator wipes the last member too.
 			c.Start(0)
 			if s := c.Converge(); s.HasData() {
-				t.Errorf("after all members were wiped, the cluster has data at zxid %d, want an empty state", s.Zxid)
+				t.Errorf("after all %d members were wiped, the cluster has data at zxid %d, want an empty state", size, s.Zxid)
 			}
 		})
 	}

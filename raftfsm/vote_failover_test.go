@@ -44,7 +44,7 @@ func TestHandOverUnderLoadFailsNoWrite(t *testing.T) {
 			term := c.Node(old).Stats().Term
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			if err := c.Node(old).HandOver(ctx); err != nil {
-				t.Fatal(err)
+				t.Fatalf("HandOver() by %s under load = %v, want nil", c.Name(old), err)
 			}
 			cancel()
 			c.Eventually("another leader", func() bool {
@@ -69,7 +69,7 @@ func TestADeadLeaderIsReplacedBeforeItsHeartbeatIsMissed(t *testing.T) {
 		c.Crash(c.Leader())
 		mustPropose(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "y"))
 		if took := time.Since(start); took > heartbeat/2 {
-			t.Errorf("the next write completed %v after the crash, want at most half a heartbeat", took)
+			t.Errorf("the next write completed %v after the crash, want at most %v (half a heartbeat timeout)", took, heartbeat/2)
 		}
 	})
 }
@@ -91,7 +91,7 @@ func TestACrashedLeaderIsReplacedQuicklyDespiteSlowDisks(t *testing.T) {
 				l := c.WaitLeader(old)
 				mustPropose(t, c, l, znode.PutOp(path("/a"), "y"))
 				if took := time.Since(crashed); took > heartbeat/2 {
-					t.Errorf("the next write completed %v after the crash, want at most half a heartbeat", took)
+					t.Errorf("the next write completed %v after the crash, want at most %v (half a heartbeat timeout)", took, heartbeat/2)
 				}
 			})
 		})
@@ -120,7 +120,7 @@ func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 			crashed := time.Now()
 			c.WaitLeader(leader)
 			if took := time.Since(crashed); took > heartbeat/2 {
-				t.Errorf("a new leader was elected after %v, want at most half a heartbeat", took)
+				t.Errorf("a new leader was elected %v after the crash, want at most %v (half a heartbeat timeout)", took, heartbeat/2)
 			}
 			c.Restart(leader)
 			c.WaitReady()
@@ -144,7 +144,7 @@ func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("the term went from %d to %d, want the same leader and term\n%s", term, s.Term, c.Describe())
+			t.Errorf("after the cut connections, the leader of term %d is in term %d (leads: %t), want it to lead in the same term\n%s", term, s.Term, s.Leader, c.Describe())
 		}
 	})
 }
@@ -237,13 +237,13 @@ func TestNothingIsWrittenWithoutAQuorum(t *testing.T) {
 		c.Crash(c.Leader())
 		time.Sleep(3 * time.Second)
 		if r, err := propose(t, c, f, time.Second, sequential("x")); !errors.Is(err, command.ErrNoLeader) {
-			t.Errorf("Propose() = %v, %v, want ErrNoLeader", r, err)
+			t.Errorf("Propose() without a quorum = %v, %v, want ErrNoLeader", r, err)
 		}
 		if s, err := linearizable(t, c, f, time.Second); !errors.Is(err, command.ErrNoLeader) {
-			t.Errorf("Linearizable() = %v, %v, want ErrNoLeader", s, err)
+			t.Errorf("Linearizable() without a quorum = %v, %v, want ErrNoLeader", s, err)
 		}
 		if _, err := c.Node(f).State(); err != nil {
-			t.Errorf("State() = %v, want a local read to succeed", err)
+			t.Errorf("State() without a quorum = %v, want a local read to succeed", err)
 		}
 	})
 }
@@ -379,7 +379,7 @@ func TestAFollowerLearnsOfItsWritesCommitAtOnce(t *testing.T) {
 		}
 		// Raft by itself would take at least its CommitTimeout.
 		if mean := sum / writes; mean > 5*time.Millisecond {
-			t.Errorf("a write took %v on average, want at most 5ms", mean)
+			t.Errorf("a write through a follower took %v on average, want at most 5ms", mean)
 		}
 	})
 }
@@ -414,7 +414,7 @@ func TestNoFollowerWaitsForTheCommitTimeout(t *testing.T) {
 				start := time.Now()
 				s, err := c.Node(follower).Linearizable(t.Context())
 				if err != nil || data(s, "/a") != "x" {
-					t.Fatalf("a linearizable read on the follower did not return /a = x (error: %v)", err)
+					t.Fatalf("a linearizable read on the follower returned %s, %v, want /a = \"x\"", describeData(s, "/a"), err)
 				}
 				mustPropose(t, c, follower, znode.PutOp(path("/a"), "y"))
 				if took := time.Since(start); took > 230*time.Millisecond {

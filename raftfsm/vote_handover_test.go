@@ -24,7 +24,7 @@ func requireEachToLead(t *testing.T, c *raftfsmtest.Cluster) {
 	for i := range c.Len() {
 		for deadline := time.Now().Add(4 * recoveryLimit); c.Leader() != i; time.Sleep(heartbeat / 5) {
 			if err := makeLeader(c, i); time.Now().After(deadline) {
-				t.Fatalf("%s does not become the leader: %v\n%s", c.Name(i), err, c.Describe())
+				t.Fatalf("%s did not become the leader within %v; the last Transfer() = %v\n%s", c.Name(i), 4*recoveryLimit, err, c.Describe())
 			}
 		}
 		term := raftfsm.TermOf(c.Node(i))
@@ -32,7 +32,7 @@ func requireEachToLead(t *testing.T, c *raftfsmtest.Cluster) {
 			requireWrite(t, c, via, recoveryLimit)
 		}
 		if now := raftfsm.TermOf(c.Node(i)); now != term {
-			t.Fatalf("%s led in term %d, but the writes ended in term %d\n%s", c.Name(i), term, now, c.Describe())
+			t.Fatalf("%s led in term %d, but the writes ended in term %d, want the same term\n%s", c.Name(i), term, now, c.Describe())
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestAHandoverUnderLoadTakesOneElectionAndFailsNoWrite(t *testing.T) {
 		for i := range w.Len() {
 			w.repeat(time.Millisecond, func() {
 				if _, err := w.proposeOp(i, heartbeat, sequential("load")); err != nil {
-					t.Errorf("a write through %s failed: %v", w.Name(i), err)
+					t.Errorf("a write through %s during the handovers returned %v, want nil", w.Name(i), err)
 				}
 			})
 		}

@@ -44,7 +44,7 @@ func TestAFounderWithAnEmptyLogDoesNotBootstrapASecondTime(t *testing.T) {
 			if at := c.Leader(); at >= 0 {
 				s, err := linearizable(t, c, at, time.Minute)
 				if err != nil {
-					t.Fatalf("a read on the leader = %v, want nil", err)
+					t.Fatalf("a read on the leader %s returned %v, want nil", c.Name(at), err)
 				}
 				if got := data(s, "/x"); got != "acknowledged" {
 					t.Fatalf("%s leads with /x = %q, want the acknowledged value\n%s", c.Name(at), got, c.Describe())
@@ -215,7 +215,7 @@ func wantNoSplitBrain(t *testing.T, c *raftfsmtest.Cluster, old int) {
 	}
 	c.Heal()
 	if s := c.Converge(); data(s, "/new") != "acknowledged" {
-		t.Errorf("the new leader's acknowledged write was lost")
+		t.Errorf("after the partition healed, /new is %q, want the new leader's acknowledged value", data(s, "/new"))
 	}
 }
 

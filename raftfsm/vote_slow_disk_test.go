@@ -40,7 +40,7 @@ func keepsLeader(t *testing.T, c *raftfsmtest.Cluster, members []int) {
 	}
 	for _, i := range members {
 		if got := c.Node(i).Stats().Term; got != term {
-			t.Errorf("%s is in term %d, want %d\n%s", c.Name(i), got, term, c.Describe())
+			t.Errorf("%s is in term %d, want it to stay in term %d\n%s", c.Name(i), got, term, c.Describe())
 		}
 	}
 }
@@ -244,7 +244,7 @@ func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 				if v.voteTerm > oldTerm && v.candidate != c.Name(i) {
 					sawVote = true
 					if stored[v.candidate] != v {
-						t.Errorf("after %v: %s requested a vote before its own was durable: %+v", after, v.candidate, stored)
+						t.Errorf("power loss after %v: the disks hold %+v, want the candidate %s to have stored its own vote before it requested another", after, stored, v.candidate)
 					}
 				}
 				sawLeader = sawLeader || stats.Leader

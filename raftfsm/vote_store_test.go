@@ -55,7 +55,7 @@ func TestPredictedVotesAreThoseThatTheLibraryGrants(t *testing.T) {
 					}
 					var resp raft.RequestVoteResponse
 					if err := peer.RequestVote("a", "a", &tt.req, &resp); err != nil {
-						t.Fatal(err)
+						t.Fatalf("RequestVote() = %v, want a response", err)
 					}
 					if predicted := n.voting.election.predicted != nil; predicted != tt.want || resp.Granted != tt.want {
 						t.Errorf("predicted = %t, granted = %t, want both %t", predicted, resp.Granted, tt.want)

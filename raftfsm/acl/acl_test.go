@@ -47,7 +47,8 @@ func TestZooKeeperDigestsAreAccepted(t *testing.T) {
 	}
 	who := mustWho(t, DigestOf("super", "test"), id)
 	if !list(t, "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa").Allows(who, All) || !list(t, DigestOf("super", "test").String()+":r").Allows(who, Read) {
-		t.Error("a digest ACL denies the caller with the right password")
+		t.Errorf("with the right password, the ZooKeeper digest allows the caller = %t and the holt digest = %t, want both true",
+			list(t, id.String()+":cdrwa").Allows(who, All), list(t, DigestOf("super", "test").String()+":r").Allows(who, Read))
 	}
 	if list(t, "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa").Allows(mustWho(t, DigestOf("super", "tesu"), OldDigestOf("super", "tesu")), Read) {
 		t.Error("a digest ACL allows a caller with the wrong password")
@@ -162,10 +163,11 @@ func TestExpandReplacesAuthWithTheCallersIdentities(t *testing.T) {
 func TestListsAreInterned(t *testing.T) {
 	a, b := list(t, "world:anyone:r"), list(t, "world:anyone:r")
 	if a != b || a.IsOpen() || a == list(t, "world:anyone:w") {
-		t.Error("a read-only list must equal an identical list, and differ from the open and write-only lists")
+		t.Errorf("a read-only list equals an identical list = %t, is open = %t and equals a write-only list = %t; want true, false and false",
+			a == b, a.IsOpen(), a == list(t, "world:anyone:w"))
 	}
 	if l := list(t, "world:anyone:cdrwa"); !l.IsOpen() || l.Encoded() != "" || !l.Allows("", All) {
-		t.Error("world:anyone:cdrwa is not represented as the open list")
+		t.Errorf("world:anyone:cdrwa has IsOpen() = %t, Encoded() = %q and Allows(All) = %t, want true, an empty encoding and true", l.IsOpen(), l.Encoded(), l.Allows("", All))
 	}
 }
 

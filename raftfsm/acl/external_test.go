@@ -22,14 +22,15 @@ func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 	for _, id := range ids {
 		entries, err := Parse("ip:10.0.0.1:w," + id.String() + ":r")
 		if err != nil {
-			t.Fatalf("Parse(%s) = %v", id, err)
+			t.Fatalf("Parse() of a list with %s = %v, want nil", id, err)
 		}
 		l, err := NewList(entries)
 		if err != nil || !l.NamesExternal() || l.Allows(local, Read) {
-			t.Fatalf("NewList(%s) = %q, %v; want an external list that excludes local names", id, l.Encoded(), err)
+			t.Fatalf("NewList(%s) = %q, %v, with NamesExternal() = %t and Allows(local names) = %t; want nil, true and false",
+				id, l.Encoded(), err, l.NamesExternal(), l.Allows(local, Read))
 		}
 		if decoded, err := Decode(l.Encoded()); err != nil || decoded != l {
-			t.Errorf("Decode(%s) = %q, %v, want the original list", id, decoded.Encoded(), err)
+			t.Errorf("Decode(%s) = %q, %v, want %q", id, decoded.Encoded(), err, l.Encoded())
 		}
 		for _, other := range ids {
 			who := callerOf(t, other)

@@ -10,7 +10,7 @@ func callerOf(t *testing.T, ids ...ID) Who {
 	t.Helper()
 	w, err := NewWho(ids...)
 	if err != nil || w.Validate() != nil {
-		t.Fatalf("NewWho() = %v and Validate() = %v, want no errors", err, w.Validate())
+		t.Fatalf("NewWho(%.100v) = %v and Validate() = %v, want no errors", ids, err, w.Validate())
 	}
 	return w
 }
@@ -24,7 +24,8 @@ func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
 	}
 	l, err := NewList(entries)
 	if decoded, decodeErr := Decode(l.Encoded()); err != nil || decodeErr != nil || decoded != l || !l.NamesUsers() {
-		t.Fatalf("NewList: %v; Decode: %v; NamesUsers: %t, want a list that names users and survives a round trip", err, decodeErr, l.NamesUsers())
+		t.Fatalf("NewList() = %q, %v, Decode() = %q, %v, and NamesUsers() = %t; want the same list twice, no errors and true",
+			l.Encoded(), err, decoded.Encoded(), decodeErr, l.NamesUsers())
 	}
 	for _, c := range []struct {
 		ids  []ID
@@ -102,7 +103,7 @@ func TestACallersIdentitiesAreLimitedInCountAndSize(t *testing.T) {
 	for _, ids := range [][]ID{slices.Repeat([]ID{small}, MaxIDs), slices.Repeat([]ID{large}, MaxWhoBytes/(headBytes+MaxIDBytes))} {
 		full := callerOf(t, ids...)
 		if _, err := NewWho(append(ids, small)...); err == nil || (full+callerOf(t, small)).Validate() == nil {
-			t.Errorf("NewWho() or Validate() accepted %d identities, want an error from both", len(ids)+1)
+			t.Errorf("for %d identities, NewWho() = %v and Validate() = %v, want an error from both", len(ids)+1, err, (full + callerOf(t, small)).Validate())
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestFailureIsListedUntilTheTaskSucceeds(t *testing.T) {
 			time.Sleep(step.after)
 			status.Report(errors.New(step.text))
 			if got := list.Failures(); len(got) != 1 || got[0].Error != step.text || !got[0].Since.Equal(began) {
-				t.Errorf("Failures() = %v, want %q since %v", got, step.text, began)
+				t.Errorf("after %v, Failures() = %v, want only %q since %v", time.Since(began), got, step.text, began)
 			}
 			if got := strings.Count(out.String(), "cannot sweep"); got != step.lines {
 				t.Errorf("after %v, the failure has been logged %d times, want %d", time.Since(began), got, step.lines)

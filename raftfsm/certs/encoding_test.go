@@ -109,7 +109,7 @@ func TestAnEncryptedKeyIsReported(t *testing.T) {
 		os.WriteFile(files.Cert, []byte(cert), 0o600)
 		os.WriteFile(files.Key, []byte(key), 0o600)
 		if _, err := files.Read(); err == nil || !strings.Contains(err.Error(), files.Key+": the private key is encrypted") {
-			t.Errorf("Read() with the key %.40q = %v, want an error that says that the key is encrypted", key, err)
+			t.Errorf("Read() with the key %.40q = %v, want an error that names the key file and says that the key is encrypted", key, err)
 		}
 	}
 }

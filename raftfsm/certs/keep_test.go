@@ -80,7 +80,7 @@ func testFilesThatChange(t *testing.T) {
 	first := k.Now()
 	poll()
 	if k.Now() != first || logged.String() != "" {
-		t.Errorf("unchanged files caused a reload or a log message: %s", logged.String())
+		t.Errorf("with unchanged files, reloaded = %t and the log is %q, want false and an empty log", k.Now() != first, logged.String())
 	}
 	cert, key, err := ca.IssueMember(For{Name: "m1", Life: time.Hour})
 	if err != nil {
@@ -89,7 +89,7 @@ func testFilesThatChange(t *testing.T) {
 	f.write(f.Cert, cert)
 	poll() // between two writes
 	if k.Now() != first || logged.String() != "" {
-		t.Errorf("a new certificate without its key immediately caused a reload or a log message: %s", logged.String())
+		t.Errorf("just after a new certificate without its key, reloaded = %t and the log is %q, want false and an empty log", k.Now() != first, logged.String())
 	}
 	poll()
 	poll()
@@ -100,14 +100,14 @@ func testFilesThatChange(t *testing.T) {
 	poll()
 	poll()
 	if k.Now() == first || !k.Now().Cert.Leaf.Equal(mustPair(t, cert, key).Leaf) || !strings.Contains(logged.String(), "reloaded the certificates") {
-		t.Errorf("the new certificate was not loaded and logged; log: %s", logged.String())
+		t.Errorf("after the key was replaced too, reloaded = %t, want the new certificate in use and \"reloaded the certificates\" in the log: %s", k.Now() != first, logged.String())
 	}
 	second := k.Now()
 	f.issue(ca, For{Name: "m2", Life: time.Hour})
 	poll()
 	poll()
 	if k.Now() != second || !strings.Contains(logged.String(), `not for the member \"m1\"`) {
-		t.Errorf("another member's certificate was not rejected with a warning; log: %s", logged.String())
+		t.Errorf("with another member's certificate, reloaded = %t, want false and a warning that it is not for m1 in the log: %s", k.Now() != second, logged.String())
 	}
 }
 
@@ -145,7 +145,7 @@ func TestValidityWarningsAreLogged(t *testing.T) {
 		logged.Reset()
 		k.warnAboutValidity(at.now)
 		if got := logged.String(); (at.wantLog == "") != (got == "") || !strings.Contains(got, at.wantLog) {
-			t.Errorf("warnAboutValidity(%v) logged %q, want %q", at.now, got, at.wantLog)
+			t.Errorf("warnAboutValidity() %v after the certificate was issued logged %q, want %q", at.now.Sub(now), got, at.wantLog)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func decoded(t testing.TB, b []byte) *Command {
 	t.Helper()
 	c := new(Command)
 	if err := c.Decode(b); err != nil {
-		t.Fatalf("decode: %v", err)
+		t.Fatalf("Decode() of a valid command of %d bytes = %v, want nil", len(b), err)
 	}
 	return c
 }
@@ -283,7 +283,7 @@ func FuzzDecodeCommand(f *testing.F) {
 			t.Fatalf("Size() = %d, want at least the encoded length %d", c.Size(), len(again))
 		}
 		if !sameCommand(decoded(t, again), c) {
-			t.Fatalf("%+v changed in a round trip", c)
+			t.Fatalf("round trip of %+v = %+v, want the same value", c, decoded(t, again))
 		}
 		m := znode.NewMachine() // Apply must not panic, whether or not the session exists.
 		for i := range c.Txns {

@@ -82,7 +82,7 @@ func TestAppendingToACommandDoesNotChangeItsEntry(t *testing.T) {
 func TestDamagedEntryIsRefused(t *testing.T) {
 	b := golden(t, "testdata/entry-v1.hex")
 	if err := CheckEntry(b); err != nil {
-		t.Fatal(err)
+		t.Fatalf("CheckEntry() of the undamaged entry = %v, want nil", err)
 	}
 	for n := range b {
 		checkMalformedEntry(t, b[:n], "cut to %d bytes", n)

@@ -22,7 +22,7 @@ func TestGenerationsNullDataAndPreservedStatsRoundTrip(t *testing.T) {
 		want := Command{Txns: []znode.Txn{txn}}
 		b := want.Append(nil)
 		if err := got.Decode(b); err != nil || !reflect.DeepEqual(got, want) || len(b) > want.Size() {
-			t.Errorf("round trip of %+v = %+v, %v, want the same value, encoded within Size()", want, got, err)
+			t.Errorf("round trip of %+v = %+v, %v in %d bytes, want the same value in at most Size() = %d", want, got, err, len(b), want.Size())
 		}
 		if got.Decode(b[:len(b)-1]) == nil {
 			t.Errorf("Decode() accepted a truncated %s command, want an error", txn.Ops[0].Kind)

@@ -19,7 +19,7 @@ func TestSessionLabelFormatIsFixed(t *testing.T) {
 	}
 	var again znode.Op
 	if err := (&reader{b: b}).op(&again); err != nil || *again.Session != *op.Session || again.Mode != op.Mode {
-		t.Errorf("decoded %+v, %v, want %+v", again.Session, err, op.Session)
+		t.Errorf("decoded %+v with mode %v and error %v, want %+v with mode %v", again.Session, again.Mode, err, op.Session, op.Mode)
 	}
 	for what, bad := range map[string][]byte{
 		"cut short": b[:len(b)-1], "empty": append(b[:len(b)-8:len(b)-8], 0, 0), "of no session": {byte(znode.Create), opLabel, 0, 1, '/', 0},

@@ -46,11 +46,11 @@ func TestMalformedMarksAndVerdictsAreRejected(t *testing.T) {
 		}
 		for n := range b {
 			if err := got.Decode(b[:n]); !errors.Is(err, ErrMalformed) {
-				t.Errorf("Decode() of the first %d bytes = %v, want ErrMalformed", n, err)
+				t.Errorf("Decode() of the first %d bytes of %+v = %v, want ErrMalformed", n, v, err)
 			}
 		}
 		if err := got.Decode(append(bytes.Clone(b), 0)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("Decode() with an extra byte = %v, want ErrMalformed", err)
+			t.Errorf("Decode() of %+v with an extra byte = %v, want ErrMalformed", v, err)
 		}
 	}
 	var m Mark
@@ -82,7 +82,7 @@ func TestKindOfRespectsTheLogVersion(t *testing.T) {
 			switch {
 			case k == 0:
 				if !errors.Is(err, ErrMalformed) || errors.Is(err, ErrTooNew) {
-					t.Errorf("KindOf(kind 0) = %v, want only ErrMalformed", err)
+					t.Errorf("KindOf(kind 0, version %d) = %v, want only ErrMalformed", version, err)
 				}
 			case known && since <= version:
 				if err != nil || got != byte(k) || from != since {

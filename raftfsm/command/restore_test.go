@@ -38,7 +38,7 @@ func TestRestoreStepRoundTrip(t *testing.T) {
 			t.Fatalf("decoding %+v failed: %v", s, err)
 		}
 		if *got.Restore != s || got.Origin != 7 || got.Seq != 300 || len(got.Txns) != 0 {
-			t.Errorf("%+v is decoded as %+v with origin %d and sequence %d, want the same step, 7 and 300", s, got.Restore, got.Origin, got.Seq)
+			t.Errorf("%+v is decoded as %+v with origin %d, sequence %d and %d transactions, want the same step, 7, 300 and none", s, got.Restore, got.Origin, got.Seq, len(got.Txns))
 		}
 		if got.Grows() != (s.Kind == RestorePiece) {
 			t.Errorf("%+v: Grows is %t, want true only for a piece", s, got.Grows())
@@ -60,7 +60,7 @@ func TestDecodeClearsThePreviousRestoreStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Decode(typical().Append(nil)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Decode() of a transaction into a command that held a restore step = %v, want nil", err)
 	}
 	if c.Restore != nil || len(c.Txns) != 1 {
 		t.Errorf("decoded step %+v and %d transactions, want no step and 1 transaction", c.Restore, len(c.Txns))

@@ -24,7 +24,7 @@ func TestAffectedSessionsListsExpiriesAndTakeoversButNotWrites(t *testing.T) {
 		},
 	} {
 		if got, ok := AffectedSessions((&Command{Txns: c.txns}).Append(nil)); !ok || !slices.Equal(got, c.want) {
-			t.Errorf("%s: AffectedSessions() = %v, %v; want %v", name, got, ok, c.want)
+			t.Errorf("%s: AffectedSessions() = %v, %t; want %v, true", name, got, ok, c.want)
 		}
 	}
 	for _, b := range [][]byte{nil, {255}, {kindRestore}} {

@@ -78,7 +78,8 @@ func TestEntriesOfAnySizeMatchTheInMemoryStore(t *testing.T) {
 			var got, want raft.Log
 			gotErr, wantErr := db.GetLog(index, &got), model.GetLog(index, &want)
 			if !errors.Is(gotErr, wantErr) || !reflect.DeepEqual(got, want) {
-				t.Fatalf("step %d: entry %d has %d bytes and the error %v; want %d bytes and %v", step, index, len(got.Data), gotErr, len(want.Data), wantErr)
+				t.Fatalf("step %d: GetLog(%d) = term %d, %d bytes (equal data: %t), %v; want term %d, %d bytes, %v and all other fields equal",
+					step, index, got.Term, len(got.Data), bytes.Equal(got.Data, want.Data), gotErr, want.Term, len(want.Data), wantErr)
 			}
 		}
 		if kept := chunkedIndexes(t, db); len(kept) > 0 && (kept[0] < first || kept[len(kept)-1] >= next) {

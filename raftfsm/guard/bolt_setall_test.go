@@ -27,6 +27,6 @@ func TestSetAllUsesOneTransaction(t *testing.T) {
 	term, err1 := db.GetUint64([]byte(keyCurrentTerm))
 	flag, err2 := db.Get([]byte("flag"))
 	if err := errors.Join(err1, err2); err != nil || term != 7 || string(flag) != "\x01" {
-		t.Errorf("after reopening: term %d, flag %q, error %v; want 7 and 1", term, flag, err)
+		t.Errorf("after reopening, the term is %d and the flag %q (error: %v), want 7 and %q", term, flag, err, "\x01")
 	}
 }

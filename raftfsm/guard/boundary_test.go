@@ -79,7 +79,7 @@ func TestDivergedFollowerCatchesUpWithOneSnapshot(t *testing.T) {
 	for _, exact := range []bool{false, true} {
 		stock := divergedFollower(t, false, exact)
 		if stock.caughtUp || stock.installs < 10 || stock.stale == 0 && !exact {
-			t.Errorf("exact %t: without the guard, the outcome is %+v, want at least 10 snapshot installations and no catch-up; is the guard still needed?", exact, stock)
+			t.Errorf("exact %t: without the guard, the outcome is %+v, want at least 10 snapshot installations, no catch-up and, unless exact, stale entries; is the guard still needed?", exact, stock)
 		}
 		if got, want := divergedFollower(t, true, exact), (outcome{installs: 1, caughtUp: true}); got != want {
 			t.Errorf("exact %t: with the guard, the outcome is %+v, want %+v", exact, got, want)

@@ -115,7 +115,7 @@ func TestPrefixWriterKeepsOnlyTheFirstBytes(t *testing.T) {
 	h := &prefixWriter{limit: 5}
 	for _, s := range []string{"abc", "def", "ghi"} {
 		if n, err := h.Write([]byte(s)); n != 3 || err != nil {
-			t.Errorf("Write() = %d, %v, want 3, nil", n, err)
+			t.Errorf("Write(%q) = %d, %v, want 3, nil", s, n, err)
 		}
 	}
 	if string(h.kept) != "abcde" {

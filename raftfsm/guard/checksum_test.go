@@ -337,7 +337,7 @@ func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
 			t.Errorf("Raft received the damaged entry %+v, want it refused", e)
 		case r := <-responses:
 			if r.Error == nil || !strings.Contains(r.Error.Error(), `member "b"`) || len(g.fatal) > 0 {
-				t.Errorf("got the response %v and the fatal errors %v, want only an error that names the leader", r.Error, g.fatal)
+				t.Errorf("an append of the damaged entry %+v got the error %v and caused the fatal errors %v, want only an error that names the leader", e, r.Error, g.fatal)
 			}
 		}
 	}

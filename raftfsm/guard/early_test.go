@@ -52,7 +52,7 @@ func TestAnEarlyAppendIsReadAtOnceAndDurableLater(t *testing.T) {
 		}
 		second, third := startDurableWait(g, 4, nil), startDurableWait(g, 3, nil)
 		if len(second)+len(third) != 0 {
-			t.Fatal("entries are durable before the disk has synced")
+			t.Fatalf("%d of 2 calls of Durable() returned before the sync, want both to wait", len(second)+len(third))
 		}
 		raw.synced <- nil
 		raw.synced <- nil

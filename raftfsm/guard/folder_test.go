@@ -73,7 +73,7 @@ func TestADirectoryKeepsItsIdentityAndLog(t *testing.T) {
 			t.Errorf("OpenStore(%+v) has the identity %+v, want member a of c1 with a store ID", want, got)
 		}
 		if last, err := store.LastIndex(); err != nil || last != 200 {
-			t.Errorf("LastIndex() = %d, %v, want 200", last, err)
+			t.Errorf("after OpenStore(%+v), LastIndex() = %d, %v, want 200", want, last, err)
 		}
 		noError(t, store.Close())
 	}
