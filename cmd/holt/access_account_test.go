@@ -71,7 +71,7 @@ func TestUserSubcommandsDistinguishTheNewPasswordFromTheLogin(t *testing.T) {
 	mustExit(t, cli.ExitUsage, "", "user", "add", "bob", "--users-file", list)
 	t.Setenv("HOLT_SUPER", "root:hash")
 	if _, warning := mustExit(t, cli.ExitDone, "x", "user", "add", "root", "--users-file", list); !strings.Contains(warning, "HOLT_SUPER") {
-		t.Errorf("there is no warning about the superuser: %q", warning)
+		t.Errorf("user add root printed %q, want a warning about HOLT_SUPER", warning)
 	}
 	mustExit(t, cli.ExitNotFound, "x", "user", "passwd", "bob", "--users-file", list)
 	mustExit(t, cli.ExitDone, "", "user", "rm", "root", "--users-file", list)
@@ -101,11 +101,11 @@ func TestUserAndTokenSubcommands(t *testing.T) {
 	mustExit(t, cli.ExitUsage, "", "user", "ls", "--token-file", saved, "--user", "root")
 	mustExit(t, cli.ExitUsage, "", "user", "ls", "--token-file", file("a password"))
 	if _, stderr := mustExit(t, cli.ExitUsage, "", "token", "revoke", "bot", strings.TrimSpace(token)); strings.Contains(stderr, token[5:20]) {
-		t.Errorf("the error repeats the token: %s", stderr)
+		t.Errorf("token revoke with a token in place of its ID printed %q, want an error without the token", stderr)
 	}
 	_, row, _ := strings.Cut(list, "\n")
 	if strings.HasSuffix(row, "-\n") {
-		t.Errorf("the token that listed itself has no last use: %s", row)
+		t.Errorf("token ls printed the row %q for the token that it used, want a time of last use", row)
 	}
 	id := strings.Fields(row)[0]
 	mustExit(t, cli.ExitDone, "", "token", "revoke", "bot", id)

@@ -40,7 +40,7 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 		before := node.Proposed()
 		out, warnings := mustExit(t, status, text, append([]string{"access", "apply", "-"}, args...)...)
 		if node.Proposed() != before {
-			t.Errorf("holt access apply %v wrote to the cluster: %s%s", args, out, warnings)
+			t.Errorf("holt access apply - %v wrote to the cluster and printed %q, want no write", args, out+warnings)
 		}
 		return out + warnings
 	}
@@ -68,7 +68,7 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 		wantNoWrite(cli.ExitDone, exported, "--prune")
 	}
 	if out := wantNoWrite(cli.ExitDone, teamAccessFile); !strings.Contains(out, "the policy /legacy is not in the file") {
-		t.Errorf("there is no warning about the unlisted policy: %s", out)
+		t.Errorf("access apply without --prune printed %q, want a warning that the policy /legacy is not in the file", out)
 	}
 
 	t.Setenv("HOLT_USER", "ann")
@@ -78,7 +78,7 @@ func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 	}
 	const pruned = "users:\n  ann:\n    groups: [ops, superusers]\npolicies:\n  /:\n    - group:ops:r\nquotas: {}\n"
 	if _, warnings := mustExit(t, cli.ExitDone, pruned, "access", "apply", "-", "--prune"); !strings.Contains(warnings, "group:ops gains the read permission on /pay") {
-		t.Errorf("there is no warning about the exposed subtree: %s", warnings)
+		t.Errorf("access apply --prune printed %q, want a warning that group:ops gains access to /pay", warnings)
 	}
 	if out, _ := mustExit(t, cli.ExitDone, "", "access", "export"); out != pruned {
 		t.Errorf("the export is\n%s\nwant\n%s", out, pruned)

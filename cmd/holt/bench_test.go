@@ -23,7 +23,7 @@ func runBench(t *testing.T, args string, idle *regexp.Regexp) (out string) {
 		all := fmt.Sprintf("bench --duration=%v --warmup=5ms --keys=10 --size=64 %s", duration, args)
 		exit, out, err := holt(t.Context(), "", strings.Fields(all)...)
 		if exit != cli.ExitDone || err != "" {
-			t.Fatalf("holt bench: exit status %d, stderr %q; want 0 and no message", exit, err)
+			t.Fatalf("holt %s: exit status %d, stderr %q; want 0 and no message", all, exit, err)
 		}
 		if !idle.MatchString(out) || duration > 20*time.Second {
 			return out
@@ -49,7 +49,7 @@ func TestBenchPrintsResultsAndCleansUp(t *testing.T) {
 		}
 	}
 	if n := s.State().Tree.Len(); n != 4 { // the root, /app and its two children
-		t.Errorf("%d znodes are left, want 4", n)
+		t.Errorf("after holt bench, the tree has %d znodes, want the 4 that it had before", n)
 	}
 
 	out = runBench(t, "--json --work write,read --clients 2", regexp.MustCompile(`"ops_per_second": ?0[,}]`))

@@ -54,11 +54,11 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 		t.Errorf("save --json printed %s for a file of %d bytes (%v), want its name, zxid and size", stderr, len(b), err)
 	}
 	if out, _ := mustExit(t, cli.ExitDone, "", "snapshot", "save", "-"); out != string(b) {
-		t.Error("the backup on standard output differs from the file")
+		t.Errorf("snapshot save - printed %d bytes that differ from the %d in the file, want the same backup", len(out), len(b))
 	}
 	for _, in := range [][2]string{{file, ""}, {"-", string(b)}} {
 		if out, _ := mustExit(t, cli.ExitDone, in[1], "snapshot", "verify", in[0]); !strings.Contains(out, "is intact") {
-			t.Errorf("snapshot verify printed %q, want it to report an intact backup", out)
+			t.Errorf("snapshot verify %s printed %q, want it to report an intact backup", in[0], out)
 		}
 	}
 	out, _ := mustExit(t, cli.ExitDone, "", "snapshot", "inspect", file, "--json", "--top", "2")
@@ -74,7 +74,7 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 		Largest                              []subtreeSize
 	}
 	if err := json.Unmarshal([]byte(out), &report); err != nil {
-		t.Fatal(err)
+		t.Fatalf("snapshot inspect --json printed %q (%v), want a JSON report", out, err)
 	}
 	tree := s.State().Tree
 	if report.Zxid != uint64(zxid) || report.Znodes != tree.Len() || report.DataBytes != tree.Bytes() || report.Sessions != 1 || report.Ephemerals != 1 || report.Format != s.State().Format() ||
@@ -98,7 +98,8 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	}
 	mustExit(t, cli.ExitDone, string(b), "snapshot", "restore", "-", "--replace")
 	if s.State().Zxid <= znode.ClockZxid(s.State().Time) {
-		t.Errorf("the zxid after the restore is %d, want one above the zxid derived from the clock", s.State().Zxid)
+		t.Errorf("the zxid after the restore is %d, want more than %d, which is derived from the clock",
+			s.State().Zxid, znode.ClockZxid(s.State().Time))
 	}
 }
 
@@ -276,7 +277,7 @@ func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
 			out, _ := mustExit(t, cli.ExitDone, backup, "snapshot", "inspect", "-")
 			found := regexp.MustCompile(`mostly in +(\S+) .* such as (\S+)`).FindStringSubmatch(out)
 			if found == nil || found[1] != c.parent || !strings.HasPrefix(found[2], prefix) || !strings.Contains(out, "  "+c.parent+"\n") {
-				t.Fatalf("inspect does not point at %s*:\n%s", prefix, out)
+				t.Fatalf("snapshot inspect printed\n%s\nwant it to name the parent %s and an example %s*", out, c.parent, prefix)
 			}
 			if c.shared {
 				names, _ := mustExit(t, cli.ExitDone, "", "ls", found[1], "--prefix", "leak-")
@@ -328,7 +329,7 @@ func TestInspectMeasuresAsTheSizeLimitDoes(t *testing.T) {
 		}
 	}
 	if err := json.Unmarshal([]byte(out), &report); err != nil {
-		t.Fatal(err)
+		t.Fatalf("snapshot inspect --json printed %q (%v), want a JSON report", out, err)
 	}
 	if got := report.Largest; len(got) != 2 || got[1].Path != "/leak" || got[1].Size != want {
 		t.Errorf("largest = %+v, want / and then /leak with the size %d", got, want)

@@ -35,7 +35,7 @@ func TestStatusOfAHealthyClusterSucceedsAndPrintsATableOrJSON(t *testing.T) {
 		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 0 and\n%s", exit, err, out, want)
 	}
 	if exit, out, err := holt(t.Context(), "", "status", "--json"); exit != 0 || err != "" || !strings.HasPrefix(out, `{"name":"n1","cluster_id":"c1",`) {
-		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 0 and the report as JSON", exit, err, out)
+		t.Errorf("holt status --json: exit status %d, stderr %q, printed\n%s\nwant 0 and the report as JSON", exit, err, out)
 	}
 }
 
@@ -55,6 +55,6 @@ func TestStatusReportsAMissingLeaderAndAnUnreachableMember(t *testing.T) {
 	if exit != cli.ExitFailed || err != "holt status: there is no leader; "+
 		"member n1 cannot reach n2 at old:7071, so its writes fail: start the members that are down or, if they have moved, see 'holt readdress --help'\n" ||
 		!strings.Contains(out, "n2      follower  no answer  -") {
-		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 1, no leader and an unreachable n2", exit, err, out)
+		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 1, no leader, an unreachable n2 and advice to start or readdress it", exit, err, out)
 	}
 }

@@ -49,7 +49,8 @@ func TestErrorsNameTheProxyThatResponded(t *testing.T) {
 		exit, _, stderr := holt(t.Context(), tt.in, strings.Fields(tt.args)...)
 		again := strings.Contains(stderr, "; to retry safely") || strings.Contains(stderr, "; repeat the command with") || strings.Contains(stderr, "run the import again")
 		if exit != tt.exit || !strings.Contains(stderr, "nginx/1.22.1") || again != tt.again || !again && !strings.Contains(stderr, "connect to a member directly") {
-			t.Errorf("HTTP %d in response to %s: exit status %d, want %d; stderr %q, want the proxy's name and advice to retry: %t", tt.status, tt.args, exit, tt.exit, stderr, tt.again)
+			t.Errorf("HTTP %d in response to %s: exit status %d, stderr %q; want %d, the proxy's name, and advice to retry (%t) or else to connect directly",
+				tt.status, tt.args, exit, stderr, tt.exit, tt.again)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestGetWaitOutlastsAFailedSync(t *testing.T) {
 			})
 			t.Setenv("HOLT_SYNC", "required")
 			if exit, _, stderr := holt(t.Context(), "", strings.Fields("get /app/x --wait 5m "+flags)...); exit != want {
-				t.Errorf("exit status %d with the error %q, want %d", exit, stderr, want)
+				t.Errorf("get --wait %s: exit status %d with the error %q, want %d", flags, exit, stderr, want)
 			}
 		})
 	}
@@ -101,10 +101,10 @@ func TestCommandsWithoutAQuorum(t *testing.T) {
 			t.Setenv("HOLT_SYNC", c.variable)
 			exit, out, stderr := holt(t.Context(), "", strings.Fields(c.args)...)
 			if exit != c.exit || exit != 0 && out != "" {
-				t.Errorf("exit status %d with the output %q, want %d", exit, out, c.exit)
+				t.Errorf("exit status %d with the output %q, want %d, and no output after a failure", exit, out, c.exit)
 			}
 			if !strings.Contains(stderr, c.stderr) || c.stderr == "" && stderr != "" || strings.Count(stderr, "\n") > 1 {
-				t.Errorf("standard error is %q, want %q", stderr, c.stderr)
+				t.Errorf("standard error is %q, want one line with %q, or nothing if that is empty", stderr, c.stderr)
 			}
 			if syncs := slices.ContainsFunc(s.Requests(), func(r *http.Request) bool { return r.URL.Path == "/v1/sync" }); syncs != c.syncs {
 				t.Errorf("sent a sync: %t, want %t", syncs, c.syncs)

@@ -90,7 +90,7 @@ func TestAlternativeCommandLineForms(t *testing.T) {
 		}
 	}
 	if at := dataAt(s, "/app/x"); at != "(none)" {
-		t.Errorf("/app/x still contains %q after holt delete", at)
+		t.Errorf("after holt delete, /app/x contains %q, want it deleted", at)
 	}
 	for _, args := range []string{"--endpoints", "--no-such ls /", "--version ls"} {
 		if exit, _, _ := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitUsage {
@@ -131,14 +131,14 @@ func TestRequirePreconditionAcceptsBooleansAndAll(t *testing.T) {
 	const none, alone, inTxns = 0, 1, 2
 	for value, want := range map[string]int{"": alone, "=true": alone, "=1": alone, "=false": none, "=all": inTxns} {
 		if _, err := parser.Parse([]string{"serve", "--require-precondition" + value, "--name", "m1"}); err != nil || int(s.Serve.RequirePrecondition) != want {
-			t.Errorf("the flag with %q is %d, %v; want %d", value, s.Serve.RequirePrecondition, err, want)
+			t.Errorf("--require-precondition%s gives the level %d, %v; want %d (0 is none, 1 true, 2 all)", value, s.Serve.RequirePrecondition, err, want)
 		}
 		if value == "" {
 			continue
 		}
 		t.Setenv("HOLT_REQUIRE_PRECONDITION", value[1:])
 		if cfg, err := member.Load(member.Config{}, noFlag); err != nil || int(cfg.RequirePrecondition) != want {
-			t.Errorf("the variable with %q is %d, %v; want %d", value, cfg.RequirePrecondition, err, want)
+			t.Errorf("HOLT_REQUIRE_PRECONDITION%s gives the level %d, %v; want %d (0 is none, 1 true, 2 all)", value, cfg.RequirePrecondition, err, want)
 		}
 	}
 	if _, err := parser.Parse([]string{"serve", "--require-precondition=some"}); err == nil {

@@ -22,7 +22,7 @@ func TestTheParserIsNarrowedToTheGivenSubcommand(t *testing.T) {
 		switch got := parser.Model.Children; {
 		case slices.Contains(aboutAll, subcommand.Name):
 			if len(got) != len(complete.Model.Children) {
-				t.Errorf("the parser for %s has only %d subcommands, want all", subcommand.Name, len(got))
+				t.Errorf("the parser for %s has %d subcommands, want all %d", subcommand.Name, len(got), len(complete.Model.Children))
 			}
 		case len(got) != 1 || got[0].Summary() != subcommand.Summary() || len(got[0].Flags) != len(subcommand.Flags):
 			t.Errorf("the parser for %s has %d subcommands, starting with %s and its %d flags; want only that one, with %d flags",

@@ -38,10 +38,10 @@ func TestExportAndSavePreserveFileModesLinksAndPipes(t *testing.T) {
 			mustExit(t, cli.ExitDone, "", append(subcommand, at(name))...)
 			link, err := os.Lstat(at(name))
 			if err != nil || link.Mode()&os.ModeSymlink == 0 {
-				t.Errorf("%v: the link is %v, %v; want it to remain a symbolic link", subcommand, link, err)
+				t.Errorf("after holt %v %s, Lstat() = %v, %v; want a symbolic link", subcommand, name, link, err)
 			}
 			if b, err := os.ReadFile(at(target)); err != nil || len(b) < 50 {
-				t.Errorf("%v: the link's target has %d bytes (%v), want at least 50", subcommand, len(b), err)
+				t.Errorf("after holt %v %s, the link's target has %d bytes (%v), want at least 50", subcommand, name, len(b), err)
 			}
 		}
 		if info, err := os.Stat(at("file")); err != nil || info.Mode().Perm() != 0o644 {
@@ -102,7 +102,7 @@ func TestOutputGoesToAPipeThatHasNoPath(t *testing.T) {
 			got, err := io.ReadAll(r) // The output is small enough for the kernel's buffer.
 			r.Close()
 			if exit != cli.ExitDone || err != nil || !strings.Contains(string(got), "one") {
-				t.Errorf("holt %s to %s exited with %d (%s) and sent %q, %v; want the data", command, kind, exit, &stderr, got, err)
+				t.Errorf("holt %s to %s exited with %d (%s) and sent %q, %v; want 0 and the data", command, kind, exit, &stderr, got, err)
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 		log.Close()
 		got, err := os.ReadFile(log.Name())
 		if exit != cli.ExitDone || !strings.HasPrefix(string(got), "earlier") || !strings.Contains(string(got), "one") {
-			t.Errorf("holt %s exited with %d and left %q, %v; want the earlier text and the data", command, exit, got, err)
+			t.Errorf("holt %s exited with %d and left %q, %v; want 0, the earlier text and the data", command, exit, got, err)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func TestAnExportStillPrintsWarningsIfStdoutAndStderrAreOneFile(t *testing.T) {
 func TestAFailedExportStillPrintsItsErrorIfStdoutAndStderrAreOneFile(t *testing.T) {
 	serve(t)
 	if exit, got := runWithMergedStreams(t, "export /none -o OUT"); exit != cli.ExitNotFound || !strings.Contains(got, "no_node") {
-		t.Errorf("the export of a missing znode exited with %d and wrote %q, want the error no_node", exit, got)
+		t.Errorf("the export of a missing znode exited with %d and wrote %q, want 3 and the error no_node", exit, got)
 	}
 }
 
@@ -204,7 +204,7 @@ func TestABackupStaysIntactIfStdoutAndStderrBothGoToItsFile(t *testing.T) {
 	var stderr strings.Builder
 	con := &cli.Console{Out: io.Discard, Err: &stderr}
 	if exit := execute(t.Context(), &commands{}, []string{"snapshot", "verify", file.Name()}, con); exit != cli.ExitDone {
-		t.Errorf("holt snapshot verify exited with %d (%s), want 0", exit, &stderr)
+		t.Errorf("verifying a backup that was saved with 2>&1: exit status %d (%s), want 0", exit, &stderr)
 	}
 }
 

@@ -64,17 +64,18 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 		exit, out, err := holt(t.Context(), "", append([]string{"render", "t", "-o", "out",
 			"--check", `! grep -q bad "$HOLT_FILE"`, "--reload", `cat "$HOLT_FILE" >>reloads`}, more...)...)
 		if exit != status || !strings.Contains(out+err, message) || fileText("out") != contents || fileText("reloads") != reloads {
-			t.Errorf("exit status %d, %q, the file has %q, reloaded %q; want %d, %q, %q and %q", exit, out+err, fileText("out"), fileText("reloads"), status, message, contents, reloads)
+			t.Errorf("holt render %q: exit status %d, output %q, file %q, reloads %q; want %d, output with %q, file %q, reloads %q",
+				more, exit, out+err, fileText("out"), fileText("reloads"), status, message, contents, reloads)
 		}
 		if left, _ := filepath.Glob(".out*"); left != nil {
-			t.Errorf("temporary files are left: %q", left)
+			t.Errorf("holt render %q left the temporary files %q, want none", more, left)
 		}
 	}
 	expect(0, `"changed":true`, "é", "é", "--json", "--mode", "640")
 	before, _ := os.Stat("out")
 	expect(0, `"changed":false`, "é", "é", "--json")
 	if after, _ := os.Stat("out"); !os.SameFile(before, after) {
-		t.Error("an unchanged file was written again")
+		t.Error("holt render replaced the file although its contents were unchanged, want the same inode")
 	}
 	s.Apply(znode.SetOp(x, "bad"))
 	expect(cli.ExitFailed, "--check failed", "é", "é")
@@ -106,7 +107,7 @@ func TestRenderWatch(t *testing.T) {
 	}()
 	defer func() {
 		if interrupt(); <-exited != cli.ExitDone {
-			t.Errorf("an interrupt is reported as a failure:\n%s", &log)
+			t.Errorf("render --watch failed after an interrupt, want exit status 0; it printed:\n%s", &log)
 		}
 	}()
 	await := func(message, reloads string) {

@@ -40,7 +40,7 @@ func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 		p.Await("(/lock)\n")
 		p.Signal(syscall.SIGHUP)
 		if code, sig := p.Exit(); code != cli.ExitDone || dataAt(s, "/lock") != "(none)" {
-			t.Errorf("exit status %d, signal %v, data %q; want 0 and /lock deleted", code, sig, dataAt(s, "/lock"))
+			t.Errorf("after SIGHUP: exit status %d, signal %v, data %q; want 0 and /lock deleted", code, sig, dataAt(s, "/lock"))
 		}
 	})
 	t.Run("stops the command of a watch", func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 		p.Await("(begun two)\n")
 		p.Signal(syscall.SIGHUP)
 		if code, sig := p.Exit(); code != cli.ExitDone || p.Output() != "begun two\nended\n" {
-			t.Errorf("exit status %d, signal %v, stderr %q; want 0 and a command that handled SIGTERM", code, sig, p.Output())
+			t.Errorf("after SIGHUP: exit status %d, signal %v, output %q; want 0 and a command that handled SIGTERM", code, sig, p.Output())
 		}
 	})
 	t.Run("keeps an ephemeral znode under nohup", func(t *testing.T) {

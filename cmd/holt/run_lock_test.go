@@ -89,7 +89,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 				t.Errorf("exit status %d, signal %v, output %q; want 7 and the output of the signal handler", code, by, p.Output())
 			}
 			if countChildren(s, "/a") != 0 {
-				t.Error("the lock is still held after the program has exited")
+				t.Errorf("after the program has exited, the lock has %d queue entries, want 0", countChildren(s, "/a"))
 			}
 		})
 	}
@@ -122,7 +122,7 @@ func TestAnElectionIsObserved(t *testing.T) {
 	o.Await(`(^\n)`) // There is no leader yet.
 	for _, name := range []string{"one", "two"} {
 		if code, _ := startSubcommand(t, s, false, "elect", "/e", "--data", name, "--", "true").Exit(); code != cli.ExitDone {
-			t.Errorf("the candidate exited with status %d, want 0", code)
+			t.Errorf("the candidate %q exited with status %d, want 0", name, code)
 		}
 	}
 	o.Await(`(one\n\ntwo\n\n)`)

@@ -57,7 +57,7 @@ func TestOnceDoesNotCountAJobThatCannotStartAsARun(t *testing.T) {
 	for _, path := range []string{"/new", "/crashed"} {
 		once := "holt once " + path + " --every 1s -- "
 		if status, out := e.run(once + "./wrong-format"); status < cli.ExitNotExecutable {
-			t.Errorf("%s: exit status %d, %q, want 126 or 127", path, status, out)
+			t.Errorf("holt once %s with a program in the wrong format: exit status %d, output %q; want 126 or 127", path, status, out)
 		}
 		if _, out := e.run(once + "sh -c 'echo ran; exit 127'"); !strings.HasPrefix(out, "ran") {
 			t.Errorf("%s: the next host printed %q, want it to run the job", path, out)

@@ -32,7 +32,7 @@ func TestOnceRunsOncePerPeriodByTheLeadersClock(t *testing.T) {
 	lastRun := func() (r runRecord) {
 		t.Helper()
 		if err := json.Unmarshal([]byte(dataAt(e.server, "/cron/job")), &r); err != nil {
-			t.Fatal(err)
+			t.Fatalf("holt once recorded %q (%v), want a JSON record of the run", dataAt(e.server, "/cron/job"), err)
 		}
 		return r
 	}
@@ -71,6 +71,7 @@ func TestOnceSkipsWhileTheLastRunIsInProgress(t *testing.T) {
 	}
 }
 
+// holt once runs no job if a flag is invalid, or if its znode holds data other than the record of an earlier run.
 func TestOnceRejectsInvalidFlagsAndAZnodeThatItDidNotWrite(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "once /app --every 1h -- true", exit: cli.ExitNotRun, err: "holt once did not write", at: "/app=one"},

@@ -104,7 +104,7 @@ func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
 					continue
 				}
 				if got := run(wrapper); got != plain {
-					t.Errorf("under %q, got %q, want %q", wrapper, got, plain)
+					t.Errorf("under %q, the probe printed %q, want %q as in a plain run", wrapper, got, plain)
 				}
 			}
 		})
@@ -193,7 +193,7 @@ func TestCtrlCDuringTheBackgroundWaitAbortsTheScript(t *testing.T) {
 			term.Await(`\^C`)
 			e.write("released", "")
 			if status, sig := term.Exit(); sig != syscall.SIGINT {
-				t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+				t.Errorf("after Ctrl-C, the script ended with status %d and %v, want it to die from SIGINT", status, sig)
 			}
 		})
 	}
@@ -218,7 +218,7 @@ func TestCtrlCDuringTheCleanupAbortsTheScript(t *testing.T) {
 	term.Await(`\^C`)
 	release()
 	if status, sig := term.Exit(); sig != syscall.SIGINT {
-		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+		t.Errorf("after Ctrl-C, the script ended with status %d and %v, want it to die from SIGINT", status, sig)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestCtrlCWhileWaitingForTheOtherParticipantsAbortsTheScript(t *testing.T) {
 	processtest.Eventually(t, "the participant has left", func() bool { return countChildren(e.server, "/x") == readyAndOther })
 	term.Type("\x03")
 	if status, sig := term.Exit(); sig != syscall.SIGINT {
-		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+		t.Errorf("after Ctrl-C, the script ended with status %d and %v, want it to die from SIGINT", status, sig)
 	}
 	e.write("released", "")
 	other.Exit()
@@ -276,7 +276,8 @@ func TestSignalDuringTheBackgroundWaitSetsOnlyHoltsStatus(t *testing.T) {
 				t.Errorf("got status %d and %q, want %d and no failed attempt", status, p.Output(), test.status)
 			}
 			if test.recorded != nil && !test.recorded(e) {
-				t.Error("the success of the program was not recorded")
+				t.Errorf("after the signal, /jobs has %d items and /x = %q, want the program's success recorded",
+					countChildren(e.server, "/jobs"), dataAt(e.server, "/x"))
 			}
 		})
 	}

@@ -78,7 +78,7 @@ func TestQueueTakeRemovesTheItemOnlyIfItsCommandSucceeds(t *testing.T) {
 	} {
 		p := startSubcommand(t, s, false, "queue", "take", "/jobs", "--backoff", "0s", "--", "/bin/sh", "-c", c.line)
 		if code, _ := p.Exit(); code != c.exit || p.Output() != "sweep at /jobs/item-0000000000\n" {
-			t.Errorf("exit status %d, want %d, output %q, want the item's data and path", code, c.exit, p.Output())
+			t.Errorf("queue take with %q: exit status %d, output %q; want %d and the item's data and path", c.line, code, p.Output(), c.exit)
 		}
 		if left := dataAt(s, "/jobs/item-0000000000"); left != c.left {
 			t.Errorf("after the command %q, the item contains %q, want %q", c.line, left, c.left)
@@ -105,6 +105,7 @@ func TestALostClaimStopsTheCommandAndKeepsTheItem(t *testing.T) {
 	}
 }
 
+// Once both participants of holt barrier together have arrived, each runs its command and exits with its status.
 func TestBarrierTogetherRunsEachCommandAndReturnsItsStatus(t *testing.T) {
 	s := serve(t)
 	first := startSubcommand(t, s, false, "barrier", "together", "/step", "2", "--", "/bin/sh", "-c", "echo ran; exit 3")
@@ -158,7 +159,7 @@ func TestFailingItemIsHeldBackAndThenDeadLettered(t *testing.T) {
 		t.Helper()
 		status, out := e.run("holt queue take /jobs --wait 0s --dead-letter /failed/jobs --max-attempts 3 -- sh program")
 		if status != wantStatus || !strings.HasPrefix(out, wantOutput) {
-			t.Fatalf("exit status %d and output %q, want %d and %q", status, out, wantStatus, wantOutput)
+			t.Fatalf("queue take: exit status %d and output %q, want %d and the prefix %q", status, out, wantStatus, wantOutput)
 		}
 	}
 	// The in-memory server does not expire TTLs, so the test ends each backoff itself.
@@ -228,7 +229,7 @@ func TestBarrierTogetherRejectsADifferentSize(t *testing.T) {
 		}
 	}
 	if dataAt(e.server, "/step/ready") != "(none)" {
-		t.Fatal("the barrier opened with only one valid participant")
+		t.Fatal("/step/ready exists with one valid participant of two, want the barrier to stay closed")
 	}
 	e.run("holt barrier together /step 2 -- true")
 	if status, _ := first.Exit(); status != cli.ExitDone || first.Output() != "ran\n" {

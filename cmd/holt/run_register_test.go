@@ -225,7 +225,7 @@ func TestARegisteredServerSurvivesAnOutageOnlyWithKeepRunning(t *testing.T) {
 	e.awaitData("/web/late", "up")
 	processtest.Eventually(t, "a new session owns the znode", func() bool { return owner() != firstOwner })
 	if len(processStat(pid)) == 0 {
-		t.Error("the server was stopped despite --keep-running")
+		t.Error("with --keep-running, the program was stopped during the outage, want it still running")
 	}
 }
 

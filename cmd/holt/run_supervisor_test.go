@@ -252,7 +252,7 @@ func testTermination(t *testing.T, c supervisingCommand) {
 		t.Errorf("after SIGTERM: exit status %d, output %q; want %d and one cleanup", status, p.Output(), c.terminatedStatus)
 	}
 	if len(processStat(child)) > 0 {
-		t.Error("the program's child outlived holt")
+		t.Errorf("after holt has exited, the program's child %s still exists, want it stopped", child)
 	}
 }
 
@@ -315,7 +315,7 @@ func testCtrlCAbortsScript(t *testing.T, c supervisingCommand) {
 	pid := term.Await(`program (\d+)\s`)
 	term.Type("\x03")
 	if status, sig := term.Exit(); sig != syscall.SIGINT {
-		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+		t.Errorf("after Ctrl-C, the script ended with status %d and %v, want it to die from SIGINT", status, sig)
 	}
 	awaitDeath(t, pid)
 	if n := e.server.State().Tree.Get(znode.MustPath("/x")); n != nil && (n.NumChildren() > 0 && c.name != "barrier together" || n.Owner() != 0) {
@@ -335,7 +335,7 @@ func testCtrlCAtNestedPrompt(t *testing.T, c supervisingCommand) {
 	processtest.Eventually(t, "the program waits for input", func() bool { return processStat(pid)[0] == "S" })
 	term.Type("\x03")
 	if status, sig := term.Exit(); sig != syscall.SIGINT {
-		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+		t.Errorf("after Ctrl-C, the script ended with status %d and %v, want it to die from SIGINT", status, sig)
 	}
 }
 
@@ -446,7 +446,7 @@ func TestCtrlCWhileWaitingAbortsTheScript(t *testing.T) {
 			})
 			term.Type("\x03")
 			if status, sig := term.Exit(); sig != syscall.SIGINT {
-				t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+				t.Errorf("after Ctrl-C, the script ended with status %d and %v, want it to die from SIGINT", status, sig)
 			}
 		})
 	}
@@ -502,7 +502,7 @@ func TestWatchRestartGivesAGracePeriod(t *testing.T) {
 	put(e.server, "/x", "new")
 	p.Await("started for NodeCreated\n")
 	if want := "started for open\nstopped\nstarted for NodeCreated\n"; p.Output() != want {
-		t.Errorf("got the output %q, want %q", p.Output(), want)
+		t.Errorf("across a restart, the service printed %q, want %q", p.Output(), want)
 	}
 }
 
@@ -517,7 +517,7 @@ func TestWatchKeepsBackgroundProcessesUntilItExits(t *testing.T) {
 		put(e.server, "/x", "new")
 		second := p.Await(`NodeCreated (\d+)\n`)
 		if len(processStat(first)) == 0 {
-			t.Error("the background process of the first run was stopped")
+			t.Errorf("after the second run, the first run's background process %s is gone, want it still running", first)
 		}
 		p.Signal(sig)
 		awaitDeath(t, first, second)

@@ -145,7 +145,7 @@ func TestWatchJSONPrintsTheOpenEventAndEachChange(t *testing.T) {
 		t.Fatalf("exit status %d, output %q, stderr %q; want 0 and two lines", exit, out, err)
 	}
 	if e1, e2 := json.Unmarshal([]byte(lines[0]), &opened), json.Unmarshal([]byte(lines[1]), &changed); e1 != nil || e2 != nil {
-		t.Fatalf("decoding the two lines: %v, %v", e1, e2)
+		t.Fatalf("watch --json printed %q (decoding: %v, %v), want two JSON objects", out, e1, e2)
 	}
 	if opened["event"] != "open" || opened["zxid"] != 3.0 || changed["event"] != nil || changed["zxid"] != 4.0 {
 		t.Errorf("printed %q, want an open event at zxid 3 and a change at zxid 4", out)
@@ -170,12 +170,12 @@ func TestWatchOnceInterrupted(t *testing.T) {
 	w := start(t, "watch", "/app", "--once", "--json")
 	w.awaitOutput("open")
 	if exit := w.interrupt(); exit != cli.ExitFailed || !strings.Contains(w.err.String(), `"no response: context canceled"`) {
-		t.Errorf("exit status %d, stderr %q; want 1 and an error about the interrupt", exit, w.err.String())
+		t.Errorf("with --json: exit status %d, stderr %q; want 1 and an error about the interrupt", exit, w.err.String())
 	}
 	w = start(t, "watch", "/app", "--once", "--initial")
 	w.awaitOutput("State /app")
 	if exit := w.interrupt(); exit != cli.ExitFailed || w.err.String() != "holt watch: interrupted\n" {
-		t.Errorf("exit status %d, stderr %q; want 1 and an error about the interrupt", exit, w.err.String())
+		t.Errorf("with --initial: exit status %d, stderr %q; want 1 and an error about the interrupt", exit, w.err.String())
 	}
 }
 

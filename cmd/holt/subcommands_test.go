@@ -238,7 +238,7 @@ func (row subcommandRow) checkEmptyValues(t *testing.T, subcommand *kong.Node, l
 	}
 	for _, flag := range subcommand.Flags {
 		if !mayBeEmpty(flag.Value) && flag.Parse(kong.ScanAsType(kong.FlagValueToken, ""), flag.Target) == nil {
-			t.Errorf("an empty --%s is accepted", flag.Name)
+			t.Errorf("an empty --%s is accepted, want an error", flag.Name)
 		}
 		for _, variable := range flag.Envs {
 			t.Setenv(variable, "")
@@ -249,7 +249,7 @@ func (row subcommandRow) checkEmptyValues(t *testing.T, subcommand *kong.Node, l
 	}
 	for _, argument := range subcommand.Positional {
 		if !mayBeEmpty(argument) && argument.Parse(kong.Scan(""), argument.Target) == nil {
-			t.Errorf("an empty <%s> is accepted", argument.Name)
+			t.Errorf("an empty <%s> is accepted, want an error", argument.Name)
 		}
 	}
 }
@@ -271,7 +271,7 @@ func (row subcommandRow) checkSessionAndJSON(t *testing.T, line string) (printed
 	}
 	status, stdout, stderr := holt(t.Context(), createOp, args...)
 	if status != row.status {
-		t.Errorf("got status %d, want %d: %s", status, row.status, stderr)
+		t.Errorf("holt %v: exit status %d, stderr %q; want %d", args, status, stderr, row.status)
 	}
 	for values := json.NewDecoder(strings.NewReader(stdout)); values.More(); {
 		if err := values.Decode(new(map[string]any)); err != nil {
@@ -331,7 +331,7 @@ func checkClosedOutput(t *testing.T, args ...string) {
 	cmd.Stdin = strings.NewReader(createOp)
 	cmd.Stdout = w
 	if err := cmd.Run(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
-		t.Errorf("with a closed output: got %v, want SIGPIPE", err)
+		t.Errorf("holt %v with a closed output ended with %v, want SIGPIPE", args, err)
 	}
 }
 
@@ -601,7 +601,7 @@ func TestWaitingTakeLeavesTheItemOnceTheInheritedSessionHasEnded(t *testing.T) {
 			}
 			succeed(t, "queue take /jobs --session "+succeed(t, "session open --session-timeout 10m")+" "+program)
 			if got := dataAt(s, item); got != "(none)" {
-				t.Errorf("after a take with a live session, the item is still %q", got)
+				t.Errorf("after a take with a live session, the item is %q, want it removed", got)
 			}
 		})
 	}

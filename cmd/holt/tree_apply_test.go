@@ -251,7 +251,7 @@ func TestQueuePutContinuesTheNumberingOfItemsFromApply(t *testing.T) {
 	for _, queue := range []string{"/new", "/app/x", "/box"} {
 		mustExit(t, 0, "{.: own, item-0000000002: a, item-0000000007: b}", "apply", queue, "-")
 		if got := succeed(t, "queue put "+queue+" c"); got != queue+"/item-0000000008" || dataAt(s, queue) != "own" {
-			t.Errorf("the next item is %s and the queue has the data %q, want number 8 and \"own\"", got, dataAt(s, queue))
+			t.Errorf("queue put %s created %s and left the queue's data %q, want number 8 and \"own\"", queue, got, dataAt(s, queue))
 		}
 	}
 }
@@ -299,7 +299,7 @@ func TestApplyPrintsItsUndoCommand(t *testing.T) {
 		_, line, _ := strings.Cut(out, "\nholt ")
 		undo, err := shellwords.Split(strings.TrimSpace(line))
 		if err != nil || !strings.Contains(line, endpoints) {
-			t.Fatalf("got %q (%v), want a command with the endpoints", out, err)
+			t.Fatalf("holt apply %s printed %q (%v), want an undo command with the endpoints", path, out, err)
 		}
 		return undo
 	}
@@ -359,7 +359,7 @@ func runApplication(t *testing.T, s *clienttest.Server, random *rand.Rand) {
 	lock.Close = true
 	response, err := http.DefaultClient.Do(lock)
 	if err != nil || response.StatusCode/100 != 2 {
-		t.Fatalf("taking a lock: %v, %v", response, err)
+		t.Fatalf("taking a lock: %v, %v; want a 2xx response", response, err)
 	}
 	response.Body.Close()
 	succeed(t, fmt.Sprintf(`txn [{"op":"create","path":"%s/member-","mode":"ephemeral_sequential","parents":true}]`, dir()))
@@ -487,7 +487,7 @@ func undoConcurrently(t *testing.T, random *rand.Rand) {
 	}
 	for _, path := range stop() {
 		if dataAt(s, path) == "(none)" {
-			t.Errorf("the application has lost %s", path)
+			t.Errorf("after the undos, the application's znode %s is missing, want it kept", path)
 		}
 	}
 }
@@ -545,7 +545,7 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 		mustExit(t, 0, "", "diff", root, root+"-copy")
 		zxid := s.State().Zxid
 		if out, _ := mustExit(t, 0, document, "apply", root, "-", "--prune"); s.State().Zxid != zxid {
-			t.Errorf("seed %d: applying the export changed its origin:\n%s", seed, out)
+			t.Errorf("seed %d: applying the export to its own subtree wrote to it, want no changes:\n%s", seed, out)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestExportToZookeeperReportsAsJSON(t *testing.T) {
 		t.Fatalf("the report is %s (%v), want valid JSON without null", text, err)
 	}
 	if r.Zxid != uint64(s.State().Zxid) || r.Znodes != 7 || r.Sessions != 1 || r.Ephemerals != 1 || r.Properties[0].Name != "zookeeper.extendedTypesEnabled" {
-		t.Errorf("the report is %s, want the current zxid, 7 znodes, 1 session, 1 ephemeral and extendedTypesEnabled", text)
+		t.Errorf("the report is %s, want zxid %d, 7 znodes, 1 session, 1 ephemeral and extendedTypesEnabled", text, s.State().Zxid)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestExportToZookeeperRejectsBadInput(t *testing.T) {
 	backup := backupWithAccess(t, "world:anyone:r", "")
 	mustExit(t, cli.ExitFailed, backup[:len(backup)-1], "export", "--to-zookeeper", dir, "--from-snapshot", "-")
 	if _, err := os.Stat(dir); err == nil {
-		t.Errorf("a rejected export created %s", dir)
+		t.Errorf("after the rejected exports, %s exists, want no directory", dir)
 	}
 }
 

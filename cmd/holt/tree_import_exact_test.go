@@ -51,7 +51,7 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 	state := s.State()
 	if !strings.HasPrefix(out, fmt.Sprintf(`{"zxid":%d,`, state.Zxid)) || !strings.Contains(out, `"sessions":1,"ephemerals":1,`) ||
 		!strings.Contains(out, "has no ZooKeeper port") {
-		t.Errorf("the import printed %s, want the zxid, 1 session, 1 ephemeral and a warning about the port", out)
+		t.Errorf("the import printed %s, want zxid %d, 1 session, 1 ephemeral and a warning about the port", out, state.Zxid)
 	}
 	if lock := state.Tree.Get(znode.MustPath("/lock")); dataAt(s, "/app") != "(none)" || lock == nil || state.Sessions.Get(lock.Owner()) == nil {
 		t.Errorf("after the import, /app = %q and /lock = %+v, want no /app, and /lock owned by a live session", dataAt(s, "/app"), lock)

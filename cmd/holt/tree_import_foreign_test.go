@@ -75,7 +75,7 @@ func TestImportAdvisesToConvertAForeignExport(t *testing.T) {
 		for _, dryRun := range []string{"--dry-run=false", "--dry-run"} {
 			exit, _, stderr := holt(t.Context(), tt.input, "import", "/new", dryRun)
 			if exit == 0 || !strings.Contains(stderr, tt.want) || tt.want != apply && strings.Contains(stderr, apply) {
-				t.Errorf("import %s of %q: status %d, %s; want advice only about %s", dryRun, tt.input, exit, stderr, tt.want)
+				t.Errorf("import %s of %q: status %d, %s; want a failure with advice only about %s", dryRun, tt.input, exit, stderr, tt.want)
 			}
 		}
 	}

@@ -60,14 +60,14 @@ func TestExportImportDiff(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "app.ndjson")
 	_, stderr := mustExit(t, cli.ExitDone, "", "export", "/app", "-o", file)
 	if want := fmt.Sprintf("7 znodes of /app at zxid %d, ", s.State().Zxid); !strings.HasPrefix(stderr, want) {
-		t.Errorf("stderr %q, want %q", stderr, want)
+		t.Errorf("export printed the summary %q, want the prefix %q", stderr, want)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("Stat(export) = %v, %v; want the mode 0600", info, err)
 	}
 	out, _ := mustExit(t, cli.ExitDone, "", "import", "/copy", "-i", file)
 	if want := "skipped /copy/e\n6 created, 0 updated, 0 unchanged, 0 kept, 1 skipped\n"; out != want {
-		t.Errorf("printed %q, want %q", out, want)
+		t.Errorf("import printed %q, want %q", out, want)
 	}
 	mustExit(t, cli.ExitDone, "", "diff", "/app", "/copy", "--no-ephemerals", "--counters")
 	mustExit(t, cli.ExitDone, "", "diff", "@"+file, "/copy", "--no-ephemerals", "--counters")
@@ -106,7 +106,7 @@ func TestExportCanBePipedIntoImport(t *testing.T) {
 		t.Errorf("import --dry-run --replace printed %q, want %q", out, want)
 	}
 	if got := dataAt(to, "/app/box"); got != "(none)" {
-		t.Error("the dry run created /app/box")
+		t.Errorf("after the dry runs, /app/box exists with the data %q, want it absent", got)
 	}
 	if out, _ = mustExit(t, cli.ExitDone, lines, "import", "/", "--replace"); out != "skipped /app/e\n3 created, 1 updated, 3 unchanged, 0 kept, 1 skipped\n" {
 		t.Errorf("import --replace printed %q, want 3 created, 1 updated, 3 unchanged and /app/e skipped", out)

@@ -33,7 +33,8 @@ func TestMisspeltVariablesAreRejectedAndUnrelatedOnesIgnored(t *testing.T) {
 	s := serve(t)
 	t.Setenv("HOLT_ENDPOINT", s.URL)
 	if exit, _, err := holt(t.Context(), "", "rm", "/app/x"); exit != cli.ExitUsage || !strings.Contains(err, "HOLT_ENDPOINTS") || len(s.Requests()) > 0 {
-		t.Errorf("exit status %d, stderr %q, requests %v; want 2, the suggestion HOLT_ENDPOINTS and no requests", exit, err, s.Requests())
+		t.Errorf("holt rm with HOLT_ENDPOINT: exit status %d, stderr %q, %d requests; want 2, the suggestion HOLT_ENDPOINTS and no requests",
+			exit, err, len(s.Requests()))
 	}
 	if exit, _, err := holt(t.Context(), "", "version"); exit != cli.ExitDone {
 		t.Errorf("holt version: exit status %d, stderr %q; want 0, because it reads no variables", exit, err)

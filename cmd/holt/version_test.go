@@ -60,7 +60,7 @@ func TestTheBinaryClientsChartAndDocsDeclareTheVersionOfPackageJSON(t *testing.T
 	} {
 		matches := regexp.MustCompile(declaration).FindAllSubmatch(read(name), -1)
 		if len(matches) == 0 {
-			t.Errorf("%s declares no version", name)
+			t.Errorf("%s has no match for %#q, want a declaration of the version", name, declaration)
 		}
 		for _, match := range matches {
 			if got := string(match[1]); got != source.Version {

@@ -37,7 +37,8 @@ func TestEditWritesWithCompareAndSwap(t *testing.T) {
 			drafts, _ := filepath.Glob(filepath.Join(e.dir, "holt-edit-*"))
 			draft := strings.Join(drafts, "")
 			if fileText(draft) != test.draft || !strings.Contains(out, draft) || draft == "" && strings.Contains(out, "your changes") {
-				t.Errorf("the draft file %q holds %q, want %q and its name in the output %q", draft, fileText(draft), test.draft, out)
+				t.Errorf("the draft file %q holds %q and the output is %q; want %q, and a mention of the draft only if there is one",
+					draft, fileText(draft), out, test.draft)
 			}
 		})
 	}

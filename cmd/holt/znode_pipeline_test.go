@@ -62,7 +62,7 @@ func TestAPipelineRepeatedWithTheSameIdempotencyKeyIsAppliedOnce(t *testing.T) {
 		}
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/app")).NumChildren(); n != 52 {
-		t.Errorf("/app has %d children, want 52", n)
+		t.Errorf("after both runs, /app has %d children, want 52: x, y and 50 new znodes", n)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestPipelineCanBeRepeatedWithItsGeneratedKey(t *testing.T) {
 	s.Node.Fail(apitest.Faults{})
 	for range 2 {
 		if exit, out, err := holt(t.Context(), lines, "pipeline", "--idempotency-key", key[1]); exit != cli.ExitDone || !strings.Contains(out, "/n-0000000003") {
-			t.Errorf("exit status %d, output %s %s; want 0 and the result /n-0000000003", exit, out, err)
+			t.Errorf("a repeat with the generated key: exit status %d, output %s %s; want 0 and the result /n-0000000003", exit, out, err)
 		}
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != 4 {

@@ -108,7 +108,7 @@ func TestAnUnknownOutcomeIsResolvedWithItsIdempotencyKey(t *testing.T) {
 			t.Errorf("%s again: exit status %d, stdout %q, stderr %q; want 0 and %q", c.args, exit, out, err, c.out)
 		}
 		if exit, _, err := holt(t.Context(), "", "rm", "/app/x", "--idempotency-key", found[1]); exit != cli.ExitRefused || !strings.Contains(err, "(idempotency_mismatch); use a new") {
-			t.Errorf("another write under that key: exit status %d, stderr %q; want 7 and idempotency_mismatch", exit, err)
+			t.Errorf("another write with the key of %s: exit status %d, stderr %q; want 7 and idempotency_mismatch", c.args, exit, err)
 		}
 		if now := s.State().Zxid; now != zxid {
 			t.Errorf("%s: the repeats caused %d more transactions, want none", c.args, now-zxid)
@@ -240,7 +240,7 @@ func TestRmNeedsBatchForALargeSubtree(t *testing.T) {
 		exit, _, err := holt(t.Context(), "", "rm", "-r", "/big")
 		if exit != cli.ExitRefused || !strings.Contains(err, fmt.Sprintf("at most %d znodes", znode.MaxTreeDelete)) ||
 			!strings.Contains(err, fmt.Sprintf(" %d (too_large); ", n)) || !strings.Contains(err, "--batch") {
-			t.Errorf("%+v: exit status %d, stderr %q; want 7, the limit, the size and advice to use --batch", c, exit, err)
+			t.Errorf("%+v: exit status %d, stderr %q; want 7, the limit %d, the size %d and advice to use --batch", c, exit, err, znode.MaxTreeDelete, n)
 		}
 		exit, out, err := holt(t.Context(), "", "rm", "-r", "--batch", "--json", "/big")
 		var summary struct {

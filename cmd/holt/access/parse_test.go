@@ -37,7 +37,7 @@ func yamlOf(t *testing.T, r *Rules) string {
 	t.Helper()
 	var b strings.Builder
 	if err := r.WriteYAML(&b); err != nil {
-		t.Fatal(err)
+		t.Fatalf("WriteYAML() = %v for the rules %+v, want nil", err, r)
 	}
 	return b.String()
 }
@@ -119,7 +119,7 @@ func FuzzParse(f *testing.F) {
 		}
 		var inJSON bytes.Buffer
 		if err := rules.WriteJSON(&inJSON); err != nil {
-			t.Fatal(err)
+			t.Fatalf("WriteJSON() = %v for the rules of %q, want nil", err, text)
 		}
 		want := yamlOf(t, rules)
 		for _, exported := range []string{want, inJSON.String()} {
@@ -145,7 +145,7 @@ func TestAnExportKeepsNamesThatLookLikeLists(t *testing.T) {
 		rules := mustParse(t, "policies:\n  /pay: 'user:ann:r,group:"+strconv.Quote(name)+":r,user:bob:r'")
 		var file strings.Builder
 		if err := rules.WriteYAML(&file); err != nil {
-			t.Fatal(err)
+			t.Fatalf("WriteYAML() = %v with the group %q, want nil", err, name)
 		}
 		if entries := mustParse(t, file.String()).Policies["/pay"].Entries; len(entries) != 3 || entries[1].Name != name {
 			t.Errorf("the group %q was exported as:\n%s\nwant it unchanged as the second of three entries", name, &file)

@@ -107,7 +107,7 @@ func TestNoStepGrantsAccessThatIsNeitherOldNorNew(t *testing.T) {
 		file, cluster := randomRules(rng), randomRules(rng)
 		plan, err := NewPlan(file, cluster, Options{Prune: true})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("seed %d: NewPlan() = %v, want a plan", seed, err)
 		}
 		allowed := slices.Concat(readable(cluster), readable(file))
 		for _, step := range plan.Steps {

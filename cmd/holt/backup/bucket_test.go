@@ -109,7 +109,7 @@ func TestAnInterruptedDownloadContinues(t *testing.T) {
 	})
 	r, err := store.Get(t.Context(), "name")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Get() = %v, want a reader although the response ends early", err)
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) || requests.Load() != 2 {
@@ -160,7 +160,7 @@ func TestADownloadContinuesAsLongAsItMakesProgress(t *testing.T) {
 	})
 	r, err := store.Get(t.Context(), "name")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Get() = %v, want a reader although the response ends early", err)
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || len(got) != size {
@@ -368,7 +368,7 @@ func TestDualStackNamesAreUsedOnRequestOrAsAFallback(t *testing.T) {
 		t.Setenv("AWS_USE_DUALSTACK_ENDPOINT", tt.dualStack)
 		b, err := openBucket("s3://bucket")
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%+v: openBucket() = %v, want no error", tt, err)
 		}
 		network := &fakeAmazon{reachable: tt.reachable}
 		b.server.options.Transport, b.server.options.MaxRetries = network, 1

@@ -27,13 +27,13 @@ func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
 	key, spare := newKey(t), newKey(t)
 	recipients, err := ParseRecipients([]string{key.Recipient().String(), " " + spare.Recipient().String() + "\r"})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("ParseRecipients() = %v for two valid keys, one with surrounding white space; want no error", err)
 	}
 	plain := bytes.Repeat([]byte("holtstate"), 20_000)
 	var encrypted, interrupted bytes.Buffer
 	write := func(w io.Writer) error { _, err := w.Write(plain); return err }
 	if err := recipients.Encrypt(&encrypted, write); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Encrypt() = %v, want nil", err)
 	}
 	_ = recipients.Encrypt(&interrupted, func(w io.Writer) error { return errors.Join(write(w), io.ErrClosedPipe) })
 	damaged := bytes.Clone(encrypted.Bytes())
@@ -58,7 +58,7 @@ func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
 			got, err = io.ReadAll(r)
 		}
 		if tt.wantErr == "" && (err != nil || !bytes.Equal(got, plain)) {
-			t.Errorf("%s: Decrypt() gave %d bytes, %v; want the plaintext", name, len(got), err)
+			t.Errorf("%s: Decrypt() gave %d bytes, %v; want the %d bytes of the plaintext", name, len(got), err, len(plain))
 		}
 		if tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)) {
 			t.Errorf("%s: the error is %v, want one that contains %q", name, err, tt.wantErr)

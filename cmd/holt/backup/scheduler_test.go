@@ -332,7 +332,7 @@ func TestABackupThatIsNotStoredIntactFails(t *testing.T) {
 			time.Sleep(2*retryInterval + time.Second)
 			c.wantBackups()
 			if m.failures != 3 || !m.lastSuccess.IsZero() {
-				t.Errorf("%s: %d failures and a success at %v, want 3 and none", name, m.failures, m.lastSuccess)
+				t.Errorf("%s: %d failed backups and the last success at %v, want 3 and the zero time", name, m.failures, m.lastSuccess)
 			}
 		})
 	}
@@ -398,7 +398,7 @@ func TestAFailedBackupThatCannotBeDeletedIsNoSuccess(t *testing.T) {
 		time.Sleep(2*retryInterval + time.Second)
 		c.locked(func() {
 			if m.failures != 3 || !m.lastSuccess.IsZero() {
-				t.Errorf("%d failures and a success at %v, want 3 and none", m.failures, m.lastSuccess)
+				t.Errorf("%d failed backups and the last success at %v, want 3 and the zero time", m.failures, m.lastSuccess)
 			}
 			m.corrupts, m.undeletable = false, false
 		})

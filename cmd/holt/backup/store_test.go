@@ -33,6 +33,6 @@ func TestSaveKeepsABackupThatItCannotReadBack(t *testing.T) {
 		t.Errorf("Save() = %v, want %v", err, errUnverified)
 	}
 	if _, err := os.Stat(dir.Path("latest")); err != nil {
-		t.Errorf("the unverified backup was not kept: %v", err)
+		t.Errorf("after Save(), Stat() = %v, want the unverified backup kept", err)
 	}
 }

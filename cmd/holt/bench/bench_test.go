@@ -42,7 +42,7 @@ func runUntilMeasured(t *testing.T, cfg Config) (report *Report, reported []Work
 		cfg.Row = func(r Row) { reported = append(reported, r.Work) }
 		report, err := Run(t.Context(), cfg)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Run() of %v for %v = %v, want a report", cfg.Works, cfg.Duration, err)
 		}
 		idle := slices.ContainsFunc(report.Rows, func(r Row) bool { return r.Ops+r.Errors == 0 || r.Beside.PerSecond == 0 })
 		if !idle || cfg.Duration > maxRunTime {
@@ -82,7 +82,7 @@ func TestRunMeasuresEveryWorkloadAndCleansUp(t *testing.T) {
 	cfg.Clients = []int{1} // one request at a time, so that the map needs no lock
 	report, reported := runUntilMeasured(t, cfg)
 	if len(report.Rows) != len(Works()) || len(reported) != len(Works()) {
-		t.Errorf("the report has %d rows, and Config.Row received %v; want one for each workload", len(report.Rows), reported)
+		t.Errorf("the report has %d rows, and Config.Row received %v; want one for each of %v", len(report.Rows), reported, Works())
 	}
 	for _, r := range report.Rows {
 		if r.Ops == 0 || r.Errors != 0 || r.Beside.PerSecond == 0 {
@@ -187,7 +187,7 @@ func TestRunRejectsAnInvalidConfigWithoutSendingRequests(t *testing.T) {
 		}
 		invalidate(&cfg)
 		if _, err := Run(t.Context(), cfg); err == nil {
-			t.Errorf("%s: Run accepted the invalid configuration", name)
+			t.Errorf("%s: Run() = nil, want an error for the invalid configuration", name)
 		}
 	}
 	if len(s.Requests()) != 0 {
@@ -204,7 +204,7 @@ func TestServeBare(t *testing.T) {
 	var addr [64]byte
 	n, err := out.Read(addr[:])
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the output of ServeBare: %v, want its address", err)
 	}
 	pool := newClientPool(3, []host{{addr: strings.TrimSpace(string(addr[:n]))}}, bareRequest())
 	s := sampleUntilNonEmpty(func(d time.Duration) sample { return pool.run(t.Context(), d) })

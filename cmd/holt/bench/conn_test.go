@@ -34,11 +34,11 @@ func TestReadResponseParsesOneResponseOrFails(t *testing.T) {
 		r := bufio.NewReaderSize(strings.NewReader(c.in), readBuffer)
 		err := (&conn{r: r}).readResponse()
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: readResponse() = %v, want %q", c.name, err, c.err)
+			t.Errorf("%s: readResponse() = %v, want an error with %q, or nil if that is empty", c.name, err, c.err)
 		}
 		var refused *statusError
 		if errors.As(err, &refused) != (c.status != 0) || refused != nil && refused.status != c.status {
-			t.Errorf("%s: readResponse() = %v, want status %d", c.name, err, c.status)
+			t.Errorf("%s: readResponse() = %v, want a statusError with status %d, or none if that is 0", c.name, err, c.status)
 		}
 		if rest, _ := r.Peek(r.Buffered()); c.rest != "" && string(rest) != c.rest {
 			t.Errorf("%s: readResponse() left %q unread, want %q", c.name, rest, c.rest)

@@ -138,7 +138,7 @@ func TestTheNextLockHolderDoesNotRepeatAFinishedTask(t *testing.T) {
 	for _, w := range []*Worker{first, second} {
 		_, lock := lockTask(t, c, w)
 		if err := w.finish(t.Context(), lock, "t"); err != nil {
-			t.Fatal(err)
+			t.Fatalf("worker %s: finish() = %v, want nil", w.Name, err)
 		}
 		if err := lock.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
@@ -165,7 +165,7 @@ func TestAWorkerThatHasLostItsLockChangesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := late.finish(t.Context(), lock, "t"); err != nil {
-		t.Fatal(err)
+		t.Fatalf("finish() = %v after the session was killed, want nil", err)
 	}
 	if lines := ledgerEntries(t, c); len(lines) != 0 || !strings.Contains(v.String(), "too late with t") {
 		t.Errorf("the ledger is %q and the log is %q, want no entry and a message that the worker was too late", lines, v.String())

@@ -29,7 +29,7 @@ func TestAdviceForPodsNamesHelmInsteadOfManualMembershipChanges(t *testing.T) {
 		}
 		for _, wrong := range []string{"HOLT_JOIN", "HOLT_REPLACE", "cluster remove", "readdress"} {
 			if strings.Contains(advice, wrong) {
-				t.Errorf("%s: the advice mentions %s:\n%s", name, wrong, advice)
+				t.Errorf("%s: the advice mentions %s, want no manual change of the membership:\n%s", name, wrong, advice)
 			}
 		}
 	}

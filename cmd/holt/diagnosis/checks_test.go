@@ -116,7 +116,7 @@ func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.State.Time = e.Now.Add(time.Hour).UnixMilli()
 	if got, want := describe(e, true), "warning clock_skew: the cluster's time stands still"; !strings.HasPrefix(got, want) {
-		t.Errorf("findings:\n%s\nwant: %s", got, want)
+		t.Errorf("findings:\n%s\nwant the first to begin with %q", got, want)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	facts.Failures = []background.Failure{{Error: "planted-file is missing"}}
 	facts.Settings["HOLT_MAX_DATA_BYTES"] = "planted-value"
 	if got := describe(e, true); strings.Count(got, "planted") != maxQuotaFindings+4 || !strings.Contains(got, "omits 2 more quotas") {
-		t.Errorf("detailed findings:\n%s\nwant all details, and the number of the other quotas", got)
+		t.Errorf("detailed findings:\n%s\nwant %d details with \"planted\", and a note about 2 more quotas", got, maxQuotaFindings+4)
 	}
 	if got := describe(e, false); strings.Contains(got, "planted") || strings.Count(got, "warning") != 4 {
 		t.Errorf("public findings:\n%s\nwant four, without details", got)
@@ -168,13 +168,14 @@ func TestTheRecorderForgetsFaultsThatHaveEnded(t *testing.T) {
 	r.BackupFailed(errors.New("second"))
 	if f := r.Facts(time.Hour); f.TypicalSync != time.Second || f.Throttling.Rejections != 25 || f.Throttling.Since != began ||
 		f.Backups.FailingSince != began || f.Backups.Error != "second" {
-		t.Errorf("facts = %+v with %+v, want all three faults, dated by their beginning", f, f.Backups)
+		t.Errorf("Facts() = %+v with the backups %+v, want a typical sync of 1s, and 25 rejections and the backup error \"second\" since %v",
+			f, f.Backups, began)
 	}
 	now = now.Add(syncMemory)
 	r.Rejected(25)
 	r.BackedUp(now)
 	if f := r.Facts(time.Hour); f.TypicalSync != 0 || f.Throttling.Rejections != 0 || !f.Backups.FailingSince.IsZero() {
-		t.Errorf("facts = %+v with %+v, want no fault", f, f.Backups)
+		t.Errorf("after the faults have ended, Facts() = %+v with the backups %+v, want no fault", f, f.Backups)
 	}
 }
 
@@ -244,7 +245,7 @@ func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
 		}
 		maps.Copy(e.Members[1].Facts.Settings, tt.changes)
 		if got := strings.TrimPrefix(describe(e, false), "warning settings: the members differ in "); got != tt.want {
-			t.Errorf("with %v on m2: got %q, want %q", tt.changes, got, tt.want)
+			t.Errorf("with %v on m2, the differing setting is reported as %q, want %q", tt.changes, got, tt.want)
 		}
 	}
 }
