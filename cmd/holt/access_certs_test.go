@@ -43,11 +43,16 @@ func TestCertsCanBeRunRepeatedly(t *testing.T) {
 		t.Errorf("with --renew, holt certs printed %q, want 3 renewed certificates", out)
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "m2.crt"), filepath.Join(dir, "m2.key"))
-	if err != nil || fmt.Sprint(pair.Leaf.DNSNames, pair.Leaf.IPAddresses) != "[localhost m2 m2.example] [127.0.0.1 ::1]" {
-		t.Errorf("the certificate of m2 is for %v and %v (%v), want only m2, m2.example and loopback", pair.Leaf.DNSNames, pair.Leaf.IPAddresses, err)
+	if err != nil {
+		t.Fatalf("loading the renewed certificate of m2: %v, want a valid key pair", err)
 	}
-	if info, err := os.Stat(filepath.Join(dir, "ca.key")); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the CA's key has the mode %v (%v), want 0600", info.Mode(), err)
+	if fmt.Sprint(pair.Leaf.DNSNames, pair.Leaf.IPAddresses) != "[localhost m2 m2.example] [127.0.0.1 ::1]" {
+		t.Errorf("the certificate of m2 is for %v and %v, want only m2, m2.example and loopback", pair.Leaf.DNSNames, pair.Leaf.IPAddresses)
+	}
+	if info, err := os.Stat(filepath.Join(dir, "ca.key")); err != nil {
+		t.Errorf("Stat() = %v, want holt certs to have written the CA's key", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("the CA's key has the mode %#o, want 0600", info.Mode().Perm())
 	}
 	for _, args := range [][]string{{dir, "ca"}, {dir, "../m"}, {dir, "m1", "m1"}, {dir, "m3=a b"}, {dir, "--days", "0"}, {dir, "--days", "826"}, {}} {
 		if exit, _, err := holt(t.Context(), "", append([]string{"certs"}, args...)...); exit != cli.ExitUsage {

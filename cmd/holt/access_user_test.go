@@ -23,8 +23,13 @@ func TestUserAddWritesAUsersFileAndDigestPrintsAnID(t *testing.T) {
 		t.Errorf("the second user add printed %q, want it to report a changed password", out)
 	}
 	l, err := users.Open(list, slog.New(slog.DiscardHandler))
-	if err != nil || !l.Fits(l.Hash("bob"), "better") || l.Fits(l.Hash("bob"), "secret") {
-		t.Errorf("after the password change, users.Open() returned the error %v, want a file that accepts \"better\" and rejects \"secret\"", err)
+	if err != nil {
+		t.Fatalf("after the password change, users.Open() = %v, want a valid users file", err)
+	}
+	for password, want := range map[string]bool{"better": true, "secret": false} {
+		if got := l.Fits(l.Hash("bob"), password); got != want {
+			t.Errorf("after the password change, Fits(%q) = %t, want %t", password, got, want)
+		}
 	}
 	if out, _ = mustExit(t, cli.ExitDone, "secret\n", "digest", "bob"); out != "bob:huAluaVu3uER4LIpielGv9Qqk5x3YVDr6I2R/mXf2wE=\n" {
 		t.Errorf("holt digest printed %q, want the SHA-256 digest of bob:secret", out)

@@ -36,8 +36,10 @@ func saveBackup(t *testing.T) (s *clienttest.Server, file string) {
 func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	s, file := saveBackup(t)
 	zxid := s.State().Zxid
-	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("Stat(backup) = %v, %v; want the mode 0600", info, err)
+	if info, err := os.Stat(file); err != nil {
+		t.Errorf("Stat() = %v, want snapshot save to have written the file", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("the backup has the mode %#o, want 0600", info.Mode().Perm())
 	}
 	if _, stderr := mustExit(t, cli.ExitUsage, "", "snapshot", "save", file); !strings.Contains(stderr, "--force") {
 		t.Errorf("saving over an existing file printed %q, want advice to use --force", stderr)

@@ -44,8 +44,10 @@ func TestExportAndSavePreserveFileModesLinksAndPipes(t *testing.T) {
 				t.Errorf("after holt %v %s, the link's target has %d bytes (%v), want at least 50", subcommand, name, len(b), err)
 			}
 		}
-		if info, err := os.Stat(at("file")); err != nil || info.Mode().Perm() != 0o644 {
-			t.Errorf("%v: the file is %v, %v; want it to keep the mode 0644", subcommand, info, err)
+		if info, err := os.Stat(at("file")); err != nil {
+			t.Errorf("after holt %v, Stat() = %v, want the file to exist", subcommand, err)
+		} else if info.Mode().Perm() != 0o644 {
+			t.Errorf("after holt %v, the file has the mode %#o, want it to keep 0644", subcommand, info.Mode().Perm())
 		}
 		pipe := at("pipe-" + subcommand[0])
 		if err := syscall.Mkfifo(pipe, 0o600); err != nil {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/tests/needs"
 	"holt/tests/tier"
 )
@@ -20,7 +19,7 @@ func TestRenderWatchRereadsTheTemplateOnHangup(t *testing.T) {
 	p := e.start("holt render t -o out --watch --debounce 0s")
 	awaitOutput := func(want string) {
 		t.Helper()
-		processtest.Eventually(t, "the output is "+want, func() bool { return fileText(filepath.Join(e.dir, "out")) == want })
+		awaitValue(t, "the output file", want, func() string { return fileText(filepath.Join(e.dir, "out")) })
 	}
 	awaitOutput("old 80")
 

@@ -164,7 +164,9 @@ func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 			if test.kept {
 				e.write("released", "")
 				awaitDeath(t, pid)
-				e.remove("finished") // It fails if the process was stopped.
+				if _, err := os.Stat(filepath.Join(e.dir, "finished")); err != nil {
+					t.Errorf("Stat() = %v, want the file that the background process writes unless it is stopped", err)
+				}
 			}
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -21,7 +22,17 @@ const serverProgram = `echo "serving $$"; exec sleep 300`
 
 func (e *scriptEnv) awaitData(path, want string) {
 	e.t.Helper()
-	processtest.Eventually(e.t, path+" holds "+want, func() bool { return dataAt(e.server, path) == want })
+	awaitValue(e.t, path, want, func() string { return dataAt(e.server, path) })
+}
+
+// awaitValue waits until read returns want. On a timeout, it reports the last value under the given name.
+func awaitValue(t *testing.T, name, want string, read func() string) {
+	t.Helper()
+	var got string
+	poller := testutil.Poller{Timeout: processtest.Patience, Interval: 5 * time.Millisecond}
+	if !poller.Until(func() bool { got = read(); return got == want }) {
+		t.Fatalf("after %v, %s holds %q, want %q", poller.Timeout, name, got, want)
+	}
 }
 
 // setReachable makes the server break every connection, or work normally again.

@@ -92,11 +92,13 @@ func TestCreateEphemeralHoldsItsZnodeUntilInterrupted(t *testing.T) {
 	s := serve(t)
 	c := start(t, "create", "--ephemeral", "--sequential", "/app/e-", "me")
 	c.awaitOutput("/app/e-0000000002\n")
-	if dataAt(s, "/app/e-0000000002") != "me" || len(listSessions(t)) != 1 {
-		t.Errorf("while create --ephemeral runs, the znode has the data %q; want \"me\" and exactly one session", dataAt(s, "/app/e-0000000002"))
+	if data, sessions := dataAt(s, "/app/e-0000000002"), listSessions(t); data != "me" || len(sessions) != 1 {
+		t.Errorf("while create --ephemeral runs: data %q, sessions %q; want \"me\" and one session", data, sessions)
 	}
-	if exit := c.interrupt(); exit != cli.ExitDone || dataAt(s, "/app/e-0000000002") != "(none)" || len(listSessions(t)) != 0 {
-		t.Errorf("after an interrupt: exit status %d, stderr %q, data %q; want 0, no znode and no session", exit, c.err.String(), dataAt(s, "/app/e-0000000002"))
+	exit := c.interrupt()
+	if data, sessions := dataAt(s, "/app/e-0000000002"), listSessions(t); exit != cli.ExitDone || data != "(none)" || len(sessions) != 0 {
+		t.Errorf("after an interrupt: exit status %d, stderr %q, data %q, sessions %q; want 0, no znode and no session",
+			exit, c.err.String(), data, sessions)
 	}
 }
 
@@ -142,10 +144,11 @@ func TestSessionOpenKeep(t *testing.T) {
 	serve(t)
 	c := start(t, "session", "open", "--keep", "--session-timeout", "2s", "--json")
 	c.awaitOutput(`"owner":"s4"`)
-	if len(listSessions(t)) != 1 {
-		t.Error("session ls does not list exactly one session while the command runs")
+	if sessions := listSessions(t); len(sessions) != 1 {
+		t.Errorf("while session open --keep runs, the sessions are %q, want one", sessions)
 	}
-	if exit := c.interrupt(); exit != cli.ExitDone || len(listSessions(t)) != 0 {
-		t.Errorf("after an interrupt: exit status %d, stderr %q; want 0 and no sessions", exit, c.err.String())
+	exit := c.interrupt()
+	if sessions := listSessions(t); exit != cli.ExitDone || len(sessions) != 0 {
+		t.Errorf("after an interrupt: exit status %d, stderr %q, sessions %q; want 0 and no sessions", exit, c.err.String(), sessions)
 	}
 }

@@ -596,8 +596,10 @@ func TestWaitingTakeLeavesTheItemOnceTheInheritedSessionHasEnded(t *testing.T) {
 			awaitIdleWorker(t, s)
 			succeed(t, "session close "+id)
 			item := succeed(t, "queue put /jobs first")
-			if got := <-status; got != want || dataAt(s, item) != "first" || succeed(t, "ls "+item) != "" {
-				t.Errorf("got status %d and the item %q, want %d and an unclaimed item", got, dataAt(s, item), want)
+			if got := <-status; got != want || dataAt(s, item) != "first" {
+				t.Errorf("the waiting take exited with status %d and left the item %q, want %d and \"first\"", got, dataAt(s, item), want)
+			} else if claim := succeed(t, "ls "+item); claim != "" {
+				t.Errorf("the waiting take left the claim %q on the item, want none", claim)
 			}
 			succeed(t, "queue take /jobs --session "+succeed(t, "session open --session-timeout 10m")+" "+program)
 			if got := dataAt(s, item); got != "(none)" {

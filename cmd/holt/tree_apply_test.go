@@ -159,9 +159,9 @@ func TestTreeCommandsKeepTypes(t *testing.T) {
 	plan, _ := mustExit(t, 0, "pin: 1234", "apply", "/d", "-", "--no-values")
 	diff, _ := mustExit(t, 1, "", "diff", "/a", "/d")
 	dryRun, _ := mustExit(t, 0, export, "import", "/d", "--replace", "--dry-run")
-	for _, got := range []string{plan, diff, dryRun} {
+	for subcommand, got := range map[string]string{"apply": plan, "diff": diff, "import --dry-run": dryRun} {
 		if !strings.HasPrefix(got, "~ /d/pin (type") {
-			t.Errorf("the command printed %q, want a change of type", got)
+			t.Errorf("holt %s printed %q, want a change of type", subcommand, got)
 		}
 	}
 	succeed(t, "acl set /d/pin world:anyone:rw")

@@ -62,8 +62,10 @@ func TestExportImportDiff(t *testing.T) {
 	if want := fmt.Sprintf("7 znodes of /app at zxid %d, ", s.State().Zxid); !strings.HasPrefix(stderr, want) {
 		t.Errorf("export printed the summary %q, want the prefix %q", stderr, want)
 	}
-	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("Stat(export) = %v, %v; want the mode 0600", info, err)
+	if info, err := os.Stat(file); err != nil {
+		t.Errorf("Stat() = %v, want export to have written the file", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("the export has the mode %#o, want 0600", info.Mode().Perm())
 	}
 	out, _ := mustExit(t, cli.ExitDone, "", "import", "/copy", "-i", file)
 	if want := "skipped /copy/e\n6 created, 0 updated, 0 unchanged, 0 kept, 1 skipped\n"; out != want {

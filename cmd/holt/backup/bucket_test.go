@@ -83,8 +83,11 @@ func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	store, err := OpenStore("s3://bucket")
-	if err != nil || !isLoopback(store.(*bucket).client.Load().EndpointURL().Hostname()) {
-		t.Fatalf("OpenStore() did not return a store with the loopback endpoint of the profile (error: %v)", err)
+	if err != nil {
+		t.Fatalf("OpenStore() = %v with AWS_PROFILE, want no error", err)
+	}
+	if endpoint := store.(*bucket).client.Load().EndpointURL(); !isLoopback(endpoint.Hostname()) {
+		t.Fatalf("the store has the endpoint %v, want the loopback endpoint of the profile", endpoint)
 	}
 	err = store.Delete(t.Context(), "name")
 	if got, _ := authorization.Load().(string); err != nil || !strings.Contains(got, "=from-file/") || !strings.Contains(got, "/north/") {

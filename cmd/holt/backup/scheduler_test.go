@@ -209,6 +209,7 @@ func TestBackupsAreWrittenWhileTheStateChanges(t *testing.T) {
 func TestARebuiltClusterKeepsItsOwnBackupsAndThoseOfTheLostOne(t *testing.T) {
 	for _, lineages := range [][2]znode.Lineage{{1, 2}, {0, 2}, {1, 0}} {
 		synctest.Test(t, func(t *testing.T) {
+			t.Logf("the lost cluster has the lineage %d, and the rebuilt one %d", lineages[0], lineages[1])
 			dir := t.TempDir()
 			unrelated := Directory(dir).Path("holt-1.snapshot")
 			if err := os.WriteFile(unrelated, nil, 0o600); err != nil {
@@ -326,14 +327,16 @@ func TestABackupThatIsNotStoredIntactFails(t *testing.T) {
 		"unreachable": func(m *testMember) { m.unreachable = true },
 		"corrupted":   func(m *testMember) { m.corrupts = true },
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			c := newTestCluster(t, t.TempDir(), 1)
-			m := c.start(false, fault)
-			time.Sleep(2*retryInterval + time.Second)
-			c.wantBackups()
-			if m.failures != 3 || !m.lastSuccess.IsZero() {
-				t.Errorf("%s: %d failed backups and the last success at %v, want 3 and the zero time", name, m.failures, m.lastSuccess)
-			}
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newTestCluster(t, t.TempDir(), 1)
+				m := c.start(false, fault)
+				time.Sleep(2*retryInterval + time.Second)
+				c.wantBackups()
+				if m.failures != 3 || !m.lastSuccess.IsZero() {
+					t.Errorf("%d failed backups and the last success at %v, want 3 and the zero time", m.failures, m.lastSuccess)
+				}
+			})
 		})
 	}
 }

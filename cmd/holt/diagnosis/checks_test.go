@@ -53,7 +53,7 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 			m.Facts.Certificates = []Certificate{{Variable: "HOLT_TLS_CERT", NotBefore: m.Facts.Now.Add(left - life), NotAfter: m.Facts.Now.Add(left)}}
 		}
 	}
-	for _, tt := range []struct {
+	for i, tt := range []struct {
 		change func(*Member)
 		want   string
 	}{
@@ -89,7 +89,7 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 		e := healthy(znode.NewMachine())
 		tt.change(&e.Members[1])
 		if got := describe(e, true); !strings.HasPrefix(got, tt.want) || strings.Contains(got, "\n") || tt.want == "" && got != "" {
-			t.Errorf("findings:\n%s\nwant exactly one that begins with %q, or none if that is empty", got, tt.want)
+			t.Errorf("case %d: findings:\n%s\nwant exactly one that begins with %q, or none if that is empty", i, got, tt.want)
 		}
 	}
 }
