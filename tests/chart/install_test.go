@@ -97,7 +97,7 @@ func (n *namespace) helm(args ...string) string {
 	n.t.Helper()
 	out, err := n.tryHelm(args...)
 	if err != nil {
-		n.t.Fatal(err)
+		n.t.Fatalf("the command failed, want success: %v", err)
 	}
 	return out
 }
@@ -105,7 +105,7 @@ func (n *namespace) helm(args ...string) string {
 func (n *namespace) wantRefusal(want string, args ...string) {
 	n.t.Helper()
 	if _, err := n.tryHelm(args...); err == nil || !strings.Contains(err.Error(), want) {
-		n.t.Errorf("helm returned %v, want an error with %q", err, want)
+		n.t.Errorf("helm %q returned %v, want an error with %q", args, err, want)
 	}
 }
 
@@ -182,7 +182,7 @@ func testDefaultRelease(n *namespace) {
 	}
 	for key, value := range secret {
 		if strings.Contains(notes, value) {
-			n.t.Errorf("the notes contain %s", key)
+			n.t.Errorf("the notes contain the value of the secret %s, want it omitted", key)
 		}
 	}
 	harness.Eventually(n.t, kubetest.Patience, "the budget allows one disruption of three pods", func() bool {

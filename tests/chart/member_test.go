@@ -142,7 +142,7 @@ func (r *localRelease) start() {
 		probe := set.pod().at("spec containers " + name + " httpGet")
 		harness.Eventually(r.t, harness.ReadyTime, "the "+name+" succeeds", func() bool {
 			if m.Ended() {
-				r.t.Fatalf("the member has exited:\n%s", m.Log)
+				r.t.Fatalf("the member exited while the test waited for its %s:\n%s", name, m.Log)
 			}
 			// The kubelet does not verify certificates.
 			status, _ := r.get(probe.text("scheme"), probe.text("path"), &tls.Config{InsecureSkipVerify: true}, func(*http.Request) {})
@@ -193,7 +193,7 @@ func (r *localRelease) run(env harness.Env, args ...string) string {
 	r.t.Helper()
 	out, status := bin.RunWithHosts(r.t, r.hosts, env, args...)
 	if status != 0 {
-		r.t.Fatalf("holt %s exited with status %d:\n%s", strings.Join(args, " "), status, out)
+		r.t.Fatalf("holt %s exited with status %d, want 0:\n%s", strings.Join(args, " "), status, out)
 	}
 	return out
 }

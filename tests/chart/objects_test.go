@@ -72,7 +72,7 @@ func render(t *testing.T, release string, flags ...string) objects {
 	t.Helper()
 	out, err := helm(t, append([]string{"template", release, chartDir, imageValue}, flags...)...)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("rendering the chart failed, want success: %v", err)
 	}
 	return parseObjects(t, out)
 }
@@ -193,7 +193,7 @@ func (all objects) get(t *testing.T, id string) node {
 	t.Helper()
 	i := slices.IndexFunc(all, func(o node) bool { return o.id() == id })
 	if i < 0 {
-		t.Fatalf("there is no %s", id)
+		t.Fatalf("the rendered release lacks the expected object %s", id)
 	}
 	return all[i]
 }

@@ -68,7 +68,7 @@ func TestTheChartRendersAsASubchartAndOmitsEmptyUserAndGroupIDs(t *testing.T) {
 	}
 	out, err := helm(t, "template", "holt", parent)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("rendering the chart as a subchart failed, want success: %v", err)
 	}
 	for text, want := range map[string]bool{
 		"runAsUser:": false, "fsGroup:": false, "runAsGroup: 0": true, "allowPrivilegeEscalation: false": true, "alert: HoltNoLeader": true,
@@ -108,7 +108,7 @@ func TestBadValuesAreRejected(t *testing.T) {
 	} {
 		_, err := helm(t, "template", chartDir, imageValue, "--set="+c.values)
 		if err == nil {
-			t.Errorf("the invalid values %s were accepted", c.values)
+			t.Errorf("helm template accepted the values %s, want an error with %q", c.values, c.want)
 			continue
 		}
 		_, message, _ := strings.Cut(err.Error(), "Error:")
@@ -192,14 +192,14 @@ func TestSecretsAppearOnlyInSecrets(t *testing.T) {
 		for key, value := range secret.data() {
 			text := o.String()
 			if o.id() != secret.id() && (strings.Contains(text, value) || strings.Contains(text, secret.text("data "+key))) {
-				t.Errorf("%s contains the value of the secret %s", o.id(), key)
+				t.Errorf("%s contains the value of the secret %s, want it only in %s", o.id(), key, secret.id())
 			}
 		}
 	}
 	// Tools that only render the chart need the same output each time.
 	withoutRandomness := func() objects { return render(t, "holt", productionValues, "--set=auth.existingSecret=auth") }
 	if !slices.EqualFunc(withoutRandomness(), withoutRandomness(), func(a, b node) bool { return a.String() == b.String() }) {
-		t.Error("the output varies although auth.existingSecret is set")
+		t.Error("two renderings with auth.existingSecret differ, want the same output")
 	}
 }
 
@@ -277,7 +277,8 @@ func TestLongOrSimilarReleaseNamesGiveValidAndDistinctObjectNames(t *testing.T) 
 		for _, o := range render(t, release, productionValues, everyValue) {
 			name := o.text("metadata name")
 			if !valid.MatchString(name) || seen[o.id()] || (o.text("kind") == "StatefulSet" && len(name) > 52) {
-				t.Errorf("the release %s has the invalid or duplicate name %s (duplicate: %t, length: %d)", release, o.id(), seen[o.id()], len(name))
+				t.Errorf("the release %s has the object %s (duplicate: %t, length: %d), want a unique DNS label, of at most 52 characters for a StatefulSet",
+					release, o.id(), seen[o.id()], len(name))
 			}
 			seen[o.id()] = true
 		}
@@ -302,7 +303,7 @@ func TestTheAlertRulesAndTheDashboardMatchTheirSourceFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command(promtool, "check", "rules", file).CombinedOutput(); err != nil {
-		t.Errorf("promtool: %v\n%s", err, out)
+		t.Errorf("promtool check rules failed with %v, want it to accept the rendered rules:\n%s", err, out)
 	}
 }
 
@@ -317,7 +318,7 @@ func TestTheValuesOfTheManualExist(t *testing.T) {
 		for _, value := range regexp.MustCompile("`([a-z][A-Za-z_.]*)[`=]").FindAllStringSubmatch(row[1], -1) {
 			checked++
 			if schema.at("properties "+strings.ReplaceAll(value[1], ".", " properties ")).value == nil {
-				t.Errorf("the manual names the unknown value %s", value[1])
+				t.Errorf("docs/kubernetes.md names the value %s, which values.schema.json lacks", value[1])
 			}
 		}
 	}

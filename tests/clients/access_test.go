@@ -160,7 +160,7 @@ func testFollowerFails(t *testing.T, disrupt disruption, ways ...access) {
 	time.Sleep(harness.Size(1, time.Duration(3))*sessionTimeout - time.Since(began))
 	for _, d := range drivers {
 		if len(d.printed("expired"))+len(d.printed("lost")) > 0 {
-			t.Errorf("%s lost a session although a quorum was reachable", d.name)
+			t.Errorf("%s reported the expired sessions %q and the lost locks %q, want none while a quorum is reachable", d.name, d.printed("expired"), d.printed("lost"))
 		}
 	}
 }

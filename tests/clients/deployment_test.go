@@ -84,7 +84,7 @@ for (let i = 0; i < 60; i++) {
 		for _, args := range [][]string{{python(), "-c", inPython, order}, {"node", "--input-type=module", "-e", inNode, order}} {
 			out, err := command(t, []string{"HOLT_ENDPOINTS=" + strings.Join(urls, ",")}, args[0], args[1:]...).CombinedOutput()
 			if got := used.Swap(0); err != nil || got != want {
-				t.Errorf("%s with the order %s used the endpoints %03b, want %03b: %v\n%s", args[0], order, got, want, err, out)
+				t.Errorf("%s with the order %s used the endpoints %03b (one bit each), want %03b; error: %v\n%s", args[0], order, got, want, err, out)
 			}
 		}
 	}

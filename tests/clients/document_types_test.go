@@ -29,7 +29,7 @@ func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
 	output := func(name string, args ...string) string {
 		out, err := command(t, nil, name, args...).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s: %v\n%s", name, err, out)
+			t.Fatalf("%s %q failed with %v, want success:\n%s", name, args, err, out)
 		}
 		return string(out)
 	}
@@ -123,7 +123,7 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 				read := call(documentCall{Method: "read", Path: path, Slashes: "escape"})
 				for key, want := range parseDocument(t, string(body)) {
 					if got, ok := read.Value[key]; !ok || !reflect.DeepEqual(got, want) {
-						t.Errorf("%s/%s = %#v, want %#v", path, key, got, want)
+						t.Errorf("round %d: %s/%s = %#v (present: %t), want %#v; error of the read: %q", round, path, key, got, ok, want, read.Message)
 					}
 				}
 				_, _, yaml := m.Get("/v1/documents" + path + "?format=yaml&slashes=escape")

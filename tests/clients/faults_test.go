@@ -62,11 +62,11 @@ func checkWorkload(t *testing.T, c *client.Client, drivers []*driver) {
 		checkWrites(t, d, log)
 		checkEvents(t, d, log)
 		if _, err := c.Stat(t.Context(), "/"+d.language, client.Linearizable); err != nil || len(d.printed("expired")) > 0 {
-			t.Errorf("%s lost its session although a quorum was reachable: %v, %v", d.language, d.printed("expired"), err)
+			t.Errorf("%s: Stat() of its ephemeral znode = %v after the session expiries %q, want nil and none while a quorum is reachable", d.language, err, d.printed("expired"))
 		}
 		dropped := d.proxies[0].dropped.Load() + d.proxies[1].dropped.Load() + d.proxies[2].dropped.Load()
 		if dropped == 0 {
-			t.Errorf("no response to %s was dropped", d.language)
+			t.Errorf("the proxies dropped no response to %s, want at least one", d.language)
 		}
 		t.Logf("%s: %d writes, %d unknown outcomes, %d holds, %d events, %d dropped responses",
 			d.language, len(d.printed("wrote")), len(d.printed("unknown")), len(d.printed("hold")), len(d.printed("created")), dropped)
@@ -167,7 +167,7 @@ func checkEvents(t *testing.T, d *driver, log []logEntry) {
 	})
 	for i, words := range d.printed("created") {
 		if i >= len(log) || words[0] != log[i].path {
-			t.Fatalf("%s: event %d is for %s, which is not entry %d of %d", d.language, i, words[0], i, len(log))
+			t.Fatalf("%s: event %d is for %s, want one event for each of the %d log entries in order, here %+v", d.language, i, words[0], len(log), log[i:min(i+1, len(log))])
 		}
 	}
 	if len(d.printed("reset")) > 0 {

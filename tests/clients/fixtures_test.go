@@ -50,11 +50,11 @@ func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
 			check(t, syscall.Kill(-runner.Process.Pid, syscall.SIGKILL))
 			poller := testutil.Poller{Timeout: time.Minute, Interval: 10 * time.Millisecond}
 			if !poller.Until(func() bool { return countDirectories() == 0 }) {
-				t.Fatal("the server's directory outlived the runner")
+				t.Fatal("the server's directory still exists a minute after the runner was killed, want it removed")
 			}
 			if conn, err := net.Dial("tcp", strings.TrimPrefix(strings.TrimSpace(url), "http://")); err == nil {
 				check(t, conn.Close())
-				t.Error("the server outlived the runner")
+				t.Error("the server accepts connections after the runner was killed, want it stopped")
 			}
 		})
 	}

@@ -45,7 +45,7 @@ func TestClientsCarryTheLargestValues(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			interpreter := map[string]string{"python": python(), "typescript": "node"}[language]
 			if out, err := command(t, nil, interpreter, append(args, m.URL)...).CombinedOutput(); err != nil {
-				t.Errorf("the program failed with %v: %.2000s", err, out)
+				t.Errorf("writing and reading values of 16 MiB failed with %v, want success: %.2000s", err, out)
 			}
 		})
 	}

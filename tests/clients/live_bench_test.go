@@ -51,7 +51,7 @@ func burstCost(b *testing.B, m *harness.Member, program []string, reader string,
 		defer response.Body.Close()
 		results, err := io.ReadAll(response.Body)
 		if err != nil || strings.Count(string(results), `"code":"ok"`) < strings.Count(ops, "\n") {
-			b.Fatalf("the pipeline failed: %v: %.500s", err, results)
+			b.Fatalf("the pipeline returned %.500s, %v; want ok for each op", results, err)
 		}
 	}
 	send(fill.String())

@@ -328,7 +328,8 @@ func checkJobs(t *testing.T, c *client.Client, since uint64, uids map[string]str
 				holder := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(tokens[item]) })
 				finisher := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(m.Zxid) }) // It may be unknown.
 				if uids[item] == "" || holder < 0 || !slices.Contains(released, item) || finisher >= 0 && finisher != holder {
-					t.Fatalf("%s with UID %q was finished by worker %d with %v, and last claimed by worker %d; want a known item that its last claimant finishes", item, uids[item], finisher, m.Events, holder)
+					t.Fatalf("%s with UID %q was finished by worker %d with %v, and last claimed by worker %d (-1 means unknown); want a known item that its last claimant finishes and releases",
+						item, uids[item], finisher, m.Events, holder)
 				}
 				if workers[holder].library {
 					want = append(want, "/results/"+uids[item], fmt.Sprint("/results/", uids[item], "/", tokens[item]))

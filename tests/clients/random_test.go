@@ -537,7 +537,7 @@ func (r *trial) checkLeaders(d *driver) {
 		// The entry of a session that its standby has given up can lead until the session expires.
 		want, known := candidates[got[0]]
 		if token != 0 && (token <= latest || known && got[1] != want || !known && !slices.Contains(implementations, got[1])) {
-			r.t.Errorf("%s reported the leader %q after the token %d; its true data is %q", d.name, got, latest, want)
+			r.t.Errorf("%s reported the leader %q after the token %d, want a higher token with the data %q (or, if that is empty, the name of an implementation)", d.name, got, latest, want)
 		}
 		latest = max(latest, token)
 	}

@@ -59,7 +59,7 @@ func (d *drill) holt(args ...string) string {
 	cmd.Dir, cmd.Env = d.dir, d.env()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		d.t.Fatalf("holt %q: %v\n%s", args, err, out)
+		d.t.Fatalf("holt %q failed with %v, want success:\n%s", args, err, out)
 	}
 	return string(out)
 }
@@ -102,7 +102,7 @@ func (d *drill) restore() {
 		client.awaitValue("strict", "stale")
 	}
 	if status := d.holt("cluster", "--json"); !strings.Contains(status, `"zxid":0`) {
-		d.t.Errorf("a client has written to the rebuilt cluster: %s", status)
+		d.t.Errorf("before the restore, holt cluster printed %s, want zxid 0 because no client may write to the rebuilt cluster", status)
 	}
 	d.holt("snapshot", "restore", "backup", "--with-access")
 	d.holt("set", "/mode", "changed")

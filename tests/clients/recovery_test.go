@@ -307,7 +307,7 @@ func (f *fleet) checkHolds() {
 					}
 				}
 				if i+1 < len(holds) && (end.IsZero() || holds[i+1].began.Before(end)) {
-					f.t.Errorf("%s took the %s while %s held it", holds[i+1].holder, role, hold.holder)
+					f.t.Errorf("%s took the %s at %v while %s held it, want one holder at a time", holds[i+1].holder, role, holds[i+1].began, hold.holder)
 				}
 			}
 		}
@@ -348,7 +348,7 @@ func (f *fleet) loseWaiters() {
 			began := f.awaitBegin(in.implementation, role, granted)
 			f.note(in.implementation, began.Sub(in.diedAt))
 			if began.Sub(granted) >= defaultSession {
-				f.t.Errorf("%s kept the %s for a whole timeout, although it had died before the grant", in, role)
+				f.t.Errorf("%s died before it was granted the %s and kept it for %v, want less than the session timeout of %v", in, role, began.Sub(granted), defaultSession)
 			}
 		}
 	}
@@ -398,7 +398,7 @@ func (f *fleet) loseCluster() {
 			f.note(implementation, took)
 			// A command has exited, so nothing closes its session.
 			if implementation != "command" && took >= defaultSession {
-				f.t.Errorf("the %s of %s stayed with the lost session until that expired", role, implementation)
+				f.t.Errorf("the %s of %s had a new holder %v after the restart, want less than the %v in which the lost session expires", role, implementation, took, defaultSession)
 			}
 		}
 		f.note(implementation+"-claim", f.awaitBegin(implementation, "claim", restarted).Sub(restarted))

@@ -140,7 +140,7 @@ func refuse(w http.ResponseWriter, status int, code, detail string) {
 func requireAnnouncedTimeout(d *driver, r *http.Request, limit time.Duration) {
 	_, ms, _ := strings.Cut(strings.Join(r.Header["Prefer"], ","), "timeout-ms=")
 	if timeout, err := time.ParseDuration(ms + "ms"); err != nil || timeout > limit {
-		d.t.Errorf("a request prefers %q, want a timeout of at most %v", r.Header["Prefer"], limit)
+		d.t.Errorf("%s %s has the Prefer header %q, want a timeout of at most %v", r.Method, r.URL.Path, r.Header["Prefer"], limit)
 	}
 }
 

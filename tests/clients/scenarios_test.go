@@ -76,7 +76,7 @@ func testLossOfALock(t *testing.T, server *harness.Binary) {
 				d := startDriver(t, language, cluster.Members, callTimeout, sessionTimeout)
 				acquired := takeOver(t, d, "/"+t.Name(), func() { d.proxies.set(f) })
 				if lost := number(t, d.await("lost", 1)[0]); lost >= acquired {
-					t.Errorf("the holder learned of the loss %d µs after the next holder had started", lost-acquired)
+					t.Errorf("the holder learned of the loss %d µs after the next holder had started, want it to learn before", lost-acquired)
 				}
 			})
 		})
@@ -90,7 +90,7 @@ func testLossOfALock(t *testing.T, server *harness.Binary) {
 			d.send("held")
 			d.signal(syscall.SIGCONT)
 			if d.await("holding", 1)[0] != "false" {
-				t.Error("the holder believes that it has the lock after it was resumed")
+				t.Error("the resumed holder reports the lock as held although another client has taken it, want it reported as lost")
 			}
 		})
 	})
@@ -176,7 +176,7 @@ func testWaitersMove(t *testing.T, disrupt func(*harness.Split, *harness.Member,
 	time.Sleep(harness.Size(0, steadySession+2*time.Second) - time.Since(began))
 	for _, d := range drivers {
 		if len(d.printed("lost")) > 0 {
-			t.Errorf("%s lost its lock although a quorum was reachable", d.language)
+			t.Errorf("%s reported the lost locks %q, want none while a quorum is reachable", d.language, d.printed("lost"))
 		}
 		d.proxies[1:].set(sick)
 		d.send("get", "/value")

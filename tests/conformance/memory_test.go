@@ -133,7 +133,7 @@ func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 				}
 				conns[0].SetDeadline(time.Now().Add(time.Millisecond))
 				if got, err := io.ReadAll(conns[0]); err == nil || strings.Contains(string(got), "Content-Length") {
-					t.Errorf("the request is not waiting; it received %q", got)
+					t.Errorf("reading the first response returned %q, %v; want a timeout because the request is still waiting", got, err)
 				}
 			})
 		})

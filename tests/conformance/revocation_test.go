@@ -21,7 +21,7 @@ var revocationRules = []rule{
 		wantNoSecret(t, o, innerSecret)
 		wantNoSecret(t, o, `"data":"`+secret+`"`)
 		if strings.HasPrefix(o.text, secret) {
-			t.Errorf("the response is the old value: %q", o.text)
+			t.Errorf("the response is the old value %q, want it withheld", o.text)
 		}
 	}},
 }
@@ -60,7 +60,7 @@ func repeatStalePassword(w *world) {
 		overZooKeeper := c.exchange(call("auth", opAuth, 0, "digest", ordinary+":stale"))
 		overHTTP := httpRequest("GET /v1/whoami").connect(w, "departed")(time.Now().Add(settleTime))
 		if overZooKeeper.code != "auth_failed" || overHTTP.code != "auth_failed" {
-			w.t.Fatalf("codes of the stale logins = %s and %s, want auth_failed", overZooKeeper.code, overHTTP.code)
+			w.t.Fatalf("a stale login returned %s over ZooKeeper's protocol and %s over HTTP, want auth_failed for both", overZooKeeper.code, overHTTP.code)
 		}
 	}
 }

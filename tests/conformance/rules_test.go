@@ -142,9 +142,9 @@ func checkAuthors(t *testing.T, _ *row, o *outcome) {
 		}
 		timeline, found := o.after.Timeline(n.Path())
 		if !found {
-			t.Errorf("%s has no history", n.Path())
+			t.Errorf("%s has no history, want a change by %s", n.Path(), o.user)
 		} else if author := timeline.Last().Author; author.User() != o.user || author.Unverified() {
-			t.Errorf("author of %s = %q, want the verified user %s", n.Path(), author, o.user)
+			t.Errorf("author of %s = %q (unverified: %t), want the verified user %q", n.Path(), author.User(), author.Unverified(), o.user)
 		}
 	}
 }
@@ -166,14 +166,14 @@ func wantRejected(t *testing.T, o *outcome, codes ...string) {
 	}
 	storedOutcomes := o.after.Outcomes.Len() - o.before.Outcomes.Len() // Storing a rejection under its key takes a zxid.
 	if o.after.Zxid != o.before.Zxid+znode.Zxid(storedOutcomes) {
-		t.Errorf("the state advanced from zxid %d to %d, want no change", o.before.Zxid, o.after.Zxid)
+		t.Errorf("the rejected request took the state from zxid %d to %d, want an advance of %d (one for each stored outcome)", o.before.Zxid, o.after.Zxid, storedOutcomes)
 	}
 }
 
 func wantNoSecret(t *testing.T, o *outcome, text string) {
 	t.Helper()
 	if strings.Contains(o.text, text) {
-		t.Errorf("the response reveals %q: %.900q", text, o.text)
+		t.Errorf("the response reveals %q, want it withheld: %.900q", text, o.text)
 	}
 }
 
@@ -184,6 +184,6 @@ func wantAudit(t *testing.T, o *outcome, want audit.Record) {
 		return r.Op == want.Op && r.Result == want.Result && r.User == want.User && r.Protocol == want.Protocol
 	}
 	if len(o.audit) != 1 || !matches(o.audit[0]) {
-		t.Errorf("audit log = %+v, want one line with the op %q, the result %q and the user %q", o.audit, want.Op, want.Result, want.User)
+		t.Errorf("audit log = %+v, want one line with the op %q, the result %q, the user %q and the protocol %q", o.audit, want.Op, want.Result, want.User, want.Protocol)
 	}
 }

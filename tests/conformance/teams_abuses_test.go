@@ -108,7 +108,7 @@ func (c *greedyTeam) untilRejected(request func() (code string)) {
 			c.w.t.Fatalf("a request of %s = %s, want success or a rejection by a limit", c.name, code)
 		}
 	}
-	c.w.t.Fatalf("no limit has stopped %s", c.name)
+	c.w.t.Fatalf("all %d requests of %s succeeded, want a limit to reject one", teamSizeLimit/256, c.name)
 }
 
 // text returns a unique text of between half of size and size bytes.

@@ -165,7 +165,7 @@ func runTeams(w *world, rng *rand.Rand) {
 		pay.work()
 		root.addTeam(fmt.Sprint("newcomer-", round))
 		if size := w.state().LiveBytes(); size > teamSizeLimit*5/8 {
-			w.t.Fatalf("the state has %d bytes, which is more than the quotas and shares allow", size)
+			w.t.Fatalf("after the team search %s, the state has %d bytes, want at most the %d that the quotas and shares allow", abuses[i].name, size, teamSizeLimit*5/8)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (w *world) connectZooKeeper(owner znode.Owner, id service.SessionID) *zooke
 	c := &zookeeperClient{w, w.dial(zookeeperAddr)}
 	c.send(c.frame(0, int64(0), 30_000, int64(owner), string(id[:])))
 	if c.receive() == nil {
-		w.t.Fatal("the server closed the connection during the handshake")
+		w.t.Fatalf("the server closed the connection after a ZooKeeper connect request for session %d (0 opens a new one), want a response", owner)
 	}
 	return c
 }
