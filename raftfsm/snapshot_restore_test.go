@@ -362,8 +362,9 @@ func TestARestoreWithoutReplaceSucceedsOnlyOnAnEmptyTree(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		mustPropose(t, c, 0, znode.PutOp(path("/which"), oldTree))
-		if _, err := c.Node(1).Restore(ctx, b, false); !errors.Is(err, command.ErrNotEmpty) || restored(t, c.Converge(), b) {
-			t.Fatalf("Restore() into a non-empty tree = %v, want ErrNotEmpty and no change", err)
+		_, err := c.Node(1).Restore(ctx, b, false)
+		if applied := restored(t, c.Converge(), b); !errors.Is(err, command.ErrNotEmpty) || applied {
+			t.Fatalf("Restore() into a non-empty tree = %v (applied: %t), want ErrNotEmpty and no change", err, applied)
 		}
 		mustPropose(t, c, 0, znode.DeleteOp(path("/which")))
 		if _, err := c.Node(1).Restore(ctx, b, false); err != nil || !restored(t, c.Converge(), b) {
@@ -415,8 +416,9 @@ func TestAFullDiskEndsARestore(t *testing.T) {
 		for i := range c.Len() {
 			c.Disk(i).SetFree(999)
 		}
-		if err := <-ended; !errors.Is(err, command.ErrDiskFull) || restored(t, c.Converge(), b) {
-			t.Fatalf("Restore() on full disks = %v, want ErrDiskFull and no change", err)
+		err := <-ended
+		if applied := restored(t, c.Converge(), b); !errors.Is(err, command.ErrDiskFull) || applied {
+			t.Fatalf("Restore() on full disks = %v (applied: %t), want ErrDiskFull and no change", err, applied)
 		}
 		for i := range c.Len() {
 			c.Disk(i).SetFree(1 << 30)

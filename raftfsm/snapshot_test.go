@@ -72,7 +72,8 @@ func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 	}
 
 	errFull := errors.New("the disk is full")
-	for _, space := range []int{sample / 2, sample * 3 / 2} {
+	for _, capacity := range []int{sample / 2, sample * 3 / 2} {
+		space := capacity
 		disk := writerFunc(func(p []byte) (int, error) {
 			if space -= len(p); space < 0 {
 				return 0, errFull
@@ -80,7 +81,7 @@ func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 			return len(p), nil
 		})
 		if err := compress(disk, random[:2*sample]); !errors.Is(err, errFull) {
-			t.Errorf("compress() to a full disk = %v, want %v", err, errFull)
+			t.Errorf("compress() to a disk that is full after %d bytes = %v, want %v", capacity, err, errFull)
 		}
 	}
 }

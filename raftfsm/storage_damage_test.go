@@ -300,9 +300,13 @@ func TestAJSONFileWithoutItsChecksumIsRefused(t *testing.T) {
 func TestOfflineCommandsKeepChecksumsRight(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	_, err := Readdress(dir, []Member{{Name: "a", RaftAddr: "127.0.0.1:9", URL: "http://127.0.0.1:10"}})
-	noError(t, errors.Join(err, CheckFolder(dir)))
+	if err := errors.Join(err, CheckFolder(dir)); err != nil {
+		t.Fatalf("Readdress() and then CheckFolder() = %v, want nil", err)
+	}
 	mustRecover(t, dir)
-	noError(t, CheckFolder(dir))
+	if err := CheckFolder(dir); err != nil {
+		t.Fatalf("CheckFolder() after a recovery = %v, want nil", err)
+	}
 	if !refusesOlderPrograms(t, dir) {
 		t.Error("after Readdress and a recovery, the directory admits older programs, want it to refuse them still")
 	}

@@ -148,8 +148,12 @@ func TestALeaderLowOnSpaceRefusesWritesThatGrowTheState(t *testing.T) {
 		mustPropose(t, c, f, znode.CheckOp(path("/a")))
 		mustPropose(t, c, f, znode.DeleteOp(path("/a")))
 		mustPropose(t, c, l, znode.DeleteOp(path("/b")))
-		if s, err := linearizable(t, c, f, time.Second); err != nil || s.Tree.Len() != 2 {
-			t.Errorf("Linearizable() = %v, %v, want a tree of 2 znodes", s, err)
+		s, err := linearizable(t, c, f, time.Second)
+		if err != nil {
+			t.Fatalf("Linearizable() with the leader low on space = %v, want nil", err)
+		}
+		if s.Tree.Len() != 2 {
+			t.Errorf("after the deletes, the tree has %d znodes, want 2", s.Tree.Len())
 		}
 		c.Disk(l).SetFree(reserve)
 		time.Sleep(3 * time.Second)

@@ -71,8 +71,12 @@ func TestASoleVotersAcknowledgedWritesSurviveAPowerLoss(t *testing.T) {
 			c.LosePower(l)
 			c.Disk(l).Slow(0)
 			c.Start(l)
-			if s, err := linearizable(t, c, l, time.Minute); err != nil || data(s, "/a") != "acknowledged" || s.Tree.Get(path("/a")).Version() != 4 {
-				t.Errorf("%d members: /a is %q, %v, want the acknowledged value at version 4", members, data(s, "/a"), err)
+			s, err := linearizable(t, c, l, time.Minute)
+			if err != nil || s.Tree.Get(path("/a")) == nil {
+				t.Fatalf("%d members: a read after the power loss returned %s, %v, want the acknowledged value", members, describeData(s, "/a"), err)
+			}
+			if a := s.Tree.Get(path("/a")); a.Data() != "acknowledged" || a.Version() != 4 {
+				t.Errorf("%d members: after the power loss, /a is %q at version %d, want the acknowledged value at version 4", members, a.Data(), a.Version())
 			}
 		})
 	}

@@ -227,8 +227,11 @@ func TestVersionOneDataIsReencodedIdentically(t *testing.T) {
 		t.Errorf("the fixture has %d commands, want at least 150", commands)
 	}
 	s, err := znode.DecodeState(bytes.NewReader(state))
-	if err != nil || !bytes.Equal(encodedState(t, s), state) {
-		t.Errorf("the re-encoded state differs from the fixture (decoding error: %v)", err)
+	if err != nil {
+		t.Fatalf("DecodeState() of the fixture's state = %v, want nil", err)
+	}
+	if got := encodedState(t, s); !bytes.Equal(got, state) {
+		t.Errorf("the state is re-encoded as %d bytes\n%.400q\nwant the fixture's %d bytes\n%.400q", len(got), got, len(state), state)
 	}
 }
 

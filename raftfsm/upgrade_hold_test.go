@@ -2,6 +2,7 @@ package raftfsm_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func (p *upgradePlan) restart(c *raftfsmtest.Cluster, i int, version uint8, hold
 }
 
 func awaitClusterVersion(c *raftfsmtest.Cluster, want uint8) {
-	c.Eventually("all ready members are at the expected cluster version", func() bool {
+	c.Eventually(fmt.Sprintf("all ready members are at cluster version %d", want), func() bool {
 		ready := slices.DeleteFunc(c.States(), func(s *znode.State) bool { return s == nil })
 		return len(ready) > 0 && !slices.ContainsFunc(ready, func(s *znode.State) bool { return command.VersionOf(s.Rules) != want })
 	})
@@ -56,9 +57,9 @@ func wantHeld(t *testing.T, c *raftfsmtest.Cluster, version uint8) {
 
 func wantUpgradeRefused(t *testing.T, n *raftfsm.Node, reason string) {
 	t.Helper()
-	refusal, ok := errors.AsType[*command.ChangeError](n.Upgrade(t.Context()))
-	if !ok || !strings.Contains(refusal.Detail, reason) {
-		t.Errorf("Upgrade() = %v, want a refusal that contains %q", refusal, reason)
+	err := n.Upgrade(t.Context())
+	if refusal, ok := errors.AsType[*command.ChangeError](err); !ok || !strings.Contains(refusal.Detail, reason) {
+		t.Errorf("Upgrade() = %v, want a ChangeError that contains %q", err, reason)
 	}
 }
 

@@ -43,8 +43,10 @@ func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 					t.Errorf("under rules %d, an ephemeral put on a persistent znode through %s = %+v, %v, want NodeExists only from rules %d on",
 						want, c.Name(i), r, err, znode.Version3Rules)
 				}
-				if s, err := c.Node(i).State(); err != nil || s.Rules != want {
-					t.Errorf("%s uses rules %d, %v; want %d", c.Name(i), s.Rules, err, want)
+				if s, err := c.Node(i).State(); err != nil {
+					t.Errorf("State() of %s = %v, want a state with rules %d", c.Name(i), err, want)
+				} else if s.Rules != want {
+					t.Errorf("%s uses rules %d, want %d", c.Name(i), s.Rules, want)
 				}
 			}
 		}

@@ -3,6 +3,7 @@ package raftfsm_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func wantLogVersion(t *testing.T, c *raftfsmtest.Cluster, want uint8) {
 func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
 	z := mustPropose(t, c, members[0], znode.PutOp(path("/a"), "x")).Zxid
-	c.Eventually("the members compare", func() bool {
+	c.Eventually(fmt.Sprintf("the members %v agree on a digest of zxid %d or later", members, z), func() bool {
 		for _, i := range members {
 			if c.Node(i).Stats().DigestZxid < z {
 				return false

@@ -358,8 +358,9 @@ func TestAFastCandidateWaitsForTheSlowVotersThatItNeeds(t *testing.T) {
 					w.Disk(i).Slow(sync)
 				}
 				w.Crash(old)
-				if !w.succeeds(followers[0], 12*sync, sequential("x")) || w.highestTerm() > term+2 {
-					t.Errorf("after the crash in term %d, the write failed or the election took too many terms; want success within 12 syncs and two terms\n%s", term, w.Describe())
+				written := w.succeeds(followers[0], 12*sync, sequential("x"))
+				if terms := w.highestTerm() - term; !written || terms > 2 {
+					t.Errorf("a write succeeded within 12 syncs = %t, and the failover took %d terms; want true and at most 2\n%s", written, terms, w.Describe())
 				}
 			})
 		})

@@ -81,8 +81,10 @@ func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 	for name, save := range savedAs {
 		for otherName, saveOther := range savedAs {
 			set, err := certs.Parse([]byte(save(cert)), []byte(saveOther(key)), []byte(save(cert)+saveOther(other)))
-			if err != nil || len(set.CAs) != 2 {
-				t.Errorf("%s and %s: Parse() = %v, want two CAs and no error", name, otherName, err)
+			if err != nil {
+				t.Errorf("%s and %s: Parse() = %v, want nil", name, otherName, err)
+			} else if len(set.CAs) != 2 {
+				t.Errorf("%s and %s: Parse() found %d CAs, want 2", name, otherName, len(set.CAs))
 			}
 		}
 		if _, err := certs.ParseAuthority([]byte(save(cert)), []byte(save(key))); err != nil {
@@ -92,8 +94,10 @@ func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 	if _, err := certs.Parse(nil, nil, []byte(cert[:100]+"\n"+other)); err == nil || !strings.Contains(err.Error(), "1 of its 2") {
 		t.Errorf("a bundle with a truncated certificate: %v, want an error about 1 of its 2 certificates", err)
 	}
-	if set, err := certs.Parse(nil, nil, []byte("# "+strings.ReplaceAll(cert, "\n", "\n# ")+"\n"+other)); err != nil || len(set.CAs) != 1 {
-		t.Errorf("Parse() of two certificates, one of them commented out: error = %v, want nil and exactly one CA", err)
+	if set, err := certs.Parse(nil, nil, []byte("# "+strings.ReplaceAll(cert, "\n", "\n# ")+"\n"+other)); err != nil {
+		t.Errorf("Parse() of two certificates, one of them commented out = %v, want nil", err)
+	} else if len(set.CAs) != 1 {
+		t.Errorf("Parse() of two certificates, one of them commented out, found %d CAs, want 1", len(set.CAs))
 	}
 }
 

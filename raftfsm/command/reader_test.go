@@ -8,7 +8,8 @@ func TestReaderErrorIsSticky(t *testing.T) {
 	if n := r.uint64(); n != 0 || !r.bad {
 		t.Errorf("uint64() of three bytes = %d with bad = %t, want 0 and true", n, r.bad)
 	}
-	if r.byte() != 0 || r.num() != 0 || r.str() != "" || r.bytes() != nil || r.end() == nil {
-		t.Error("after a failed read, the reader returned data or reported no error")
+	b, n, s, rest := r.byte(), r.num(), r.str(), r.bytes()
+	if err := r.end(); b != 0 || n != 0 || s != "" || rest != nil || err == nil {
+		t.Errorf("after a failed read, byte() = %d, num() = %d, str() = %q, bytes() = %#v and end() = %v, want zero values and an error", b, n, s, rest, err)
 	}
 }

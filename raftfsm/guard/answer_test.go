@@ -44,8 +44,9 @@ func TestAMemberCatchesUpIfItsSnapshotResponseIsLost(t *testing.T) {
 		write(t, lead, "after", 2)
 		connect(away, all)
 		want, _ := lead.fsm.seen()
-		if !eventually(time.Minute, func() bool { have, _ := away.fsm.seen(); return slices.Equal(have, want) }) {
-			t.Error("the member did not catch up within a minute")
+		var have []string
+		if !eventually(time.Minute, func() bool { have, _ = away.fsm.seen(); return slices.Equal(have, want) }) {
+			t.Errorf("after a minute, the lagging member has applied %q, want the leader's %q", have, want)
 		}
 		if n := installs.Load(); n < 1 {
 			t.Error("no snapshot was installed, so no response was dropped")

@@ -127,7 +127,9 @@ func TestBoundaryDropsEntriesThatDoNotMatchTheSnapshot(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			logs := newLogs(t, raft.NewInmemStore())
 			noError(t, logs.StoreLogs(c.log))
-			noError(t, logs.Boundary(c.index, term))
+			if err := logs.Boundary(c.index, term); err != nil {
+				t.Fatalf("Boundary(%d, %d) = %v, want nil", c.index, term, err)
+			}
 			first, _ := logs.FirstIndex()
 			last, _ := logs.LastIndex()
 			if first != c.wantFirst || last != c.wantLast {
@@ -177,7 +179,9 @@ func TestDroppingAStaleLogResumesAfterACrash(t *testing.T) {
 		}
 
 		again := newLogs(t, disk)
-		noError(t, again.Boundary(index, term))
+		if err := again.Boundary(index, term); err != nil {
+			t.Fatalf("Boundary() after a crash that followed %d deletions = %v, want nil", survived, err)
+		}
 		first, err := again.FirstIndex()
 		noError(t, err)
 		var e raft.Log

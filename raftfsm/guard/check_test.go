@@ -41,9 +41,15 @@ func checkInChild(path string) error {
 
 func TestCheckFileAcceptsAnIntactOrMissingFile(t *testing.T) {
 	dir := usedDirectory(t)
-	noError(t, CheckFile(filepath.Join(dir, BoltFile)))
-	noError(t, checkInChild(filepath.Join(dir, BoltFile)))
-	noError(t, CheckFile(filepath.Join(dir, "no such file")))
+	if err := CheckFile(filepath.Join(dir, BoltFile)); err != nil {
+		t.Fatalf("CheckFile() of an intact file = %v, want nil", err)
+	}
+	if err := checkInChild(filepath.Join(dir, BoltFile)); err != nil {
+		t.Fatalf("CheckInChild() of an intact file = %v, want nil", err)
+	}
+	if err := CheckFile(filepath.Join(dir, "no such file")); err != nil {
+		t.Fatalf("CheckFile() of a missing file = %v, want nil", err)
+	}
 }
 
 // Each of the first data pages is zeroed in turn. Either the check in a child process refuses the file, or the page was

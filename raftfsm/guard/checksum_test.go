@@ -86,11 +86,15 @@ func TestWritesOfAnOlderProgramAreNotMistakenForDamage(t *testing.T) {
 			})
 			for _, want := range []bool{false, true} {
 				store, err := OpenStore(dir, testIdentity)
-				noError(t, err)
+				if err != nil {
+					t.Fatalf("OpenStore() after the older program's change = %v, want nil", err)
+				}
 				if store.HasChecksums() != want {
 					t.Errorf("HasChecksums() = %t, want %t", !want, want)
 				}
-				noError(t, errors.Join(store.AddChecksums(nil), store.VerifyLog(nil), store.Close()))
+				if err := errors.Join(store.AddChecksums(nil), store.VerifyLog(nil), store.Close()); err != nil {
+					t.Fatalf("AddChecksums(), VerifyLog() and Close() = %v, want nil", err)
+				}
 			}
 		})
 	}
@@ -113,25 +117,37 @@ func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
 		}
 		return nil
 	}
-	for _, c := range []struct {
+	for i, c := range []struct {
 		disk  *volatileFiles
 		check func(*raft.Log) error
 	}{{&volatileFiles{}, killedInTheLog}, {&volatileFiles{early: true}, nil}, {&volatileFiles{killAtSync: true, syncsBeforeKill: 1}, nil}} {
 		store, err := openStore(c.disk, dir, testIdentity)
-		noError(t, err)
-		if err := store.AddChecksums(c.check, "list.json"); !errors.Is(err, errKilled) || store.RefuseOlderPrograms() == nil {
-			t.Fatalf("AddChecksums() = %v, want %v, after which RefuseOlderPrograms() must fail", err, errKilled)
+		if err != nil {
+			t.Fatalf("openStore() before interruption %d = %v, want nil", i, err)
+		}
+		if err := store.AddChecksums(c.check, "list.json"); !errors.Is(err, errKilled) {
+			t.Fatalf("interruption %d: AddChecksums() = %v, want %v", i, err, errKilled)
+		}
+		if store.RefuseOlderPrograms() == nil {
+			t.Fatalf("interruption %d: RefuseOlderPrograms() succeeded, want an error until AddChecksums has completed", i)
 		}
 		noError(t, store.Close())
 		c.disk.losePower(t)
 	}
 	store, err := OpenStore(dir, testIdentity)
-	noError(t, err)
-	noError(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.Close()))
-	noError(t, CheckFolder(dir, func(s *Store) error {
+	if err != nil {
+		t.Fatalf("OpenStore() after the last interruption = %v, want nil", err)
+	}
+	if err := errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.Close()); err != nil {
+		t.Fatalf("AddChecksums(), RefuseOlderPrograms() and Close() after the interruptions = %v, want nil", err)
+	}
+	err = CheckFolder(dir, func(s *Store) error {
 		_, err := s.ReadJSON(filepath.Join(dir, "list.json"))
 		return errors.Join(err, s.VerifyLog(nil))
-	}))
+	})
+	if err != nil {
+		t.Errorf("verifying the log and the JSON file after the interruptions = %v, want nil", err)
+	}
 }
 
 // fullFiles is a disk that has no space for a new name while full is set.
@@ -157,9 +173,13 @@ func TestAFullDiskOnlyDelaysTheChecksums(t *testing.T) {
 	if err := store.AddChecksums(nil, "list.json"); !errors.Is(err, ErrNoSpace) || store.HasChecksums() {
 		t.Fatalf("on a full disk, AddChecksums() = %v and HasChecksums() = %t, want %v and false", err, store.HasChecksums(), ErrNoSpace)
 	}
-	noError(t, guardStores(t, Config{Raw: store}).StoreLogs(entries(201, 210, 1)))
+	if err := guardStores(t, Config{Raw: store}).StoreLogs(entries(201, 210, 1)); err != nil {
+		t.Fatalf("StoreLogs() after AddChecksums ran out of space = %v, want nil", err)
+	}
 	disk.full = false
-	noError(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.VerifyLog(nil)))
+	if err := errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.VerifyLog(nil)); err != nil {
+		t.Fatalf("AddChecksums(), RefuseOlderPrograms() and VerifyLog() with free space = %v, want nil", err)
+	}
 }
 
 // After RefuseOlderPrograms, an entry or a term without a checksum fails verification, even if the journal suggests that
@@ -387,10 +407,15 @@ func TestASnapshotGetsItsChecksumAfterACrash(t *testing.T) {
 	noError(t, errors.Join(interrupted.SnapshotSink.Close(), interrupted.state.Close())) // The process dies after the library's part.
 
 	snaps, err = store.Snapshots(2, hclog.NewNullLogger())
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("Snapshots() after the crash = %v, want nil", err)
+	}
 	list, err := snaps.List()
-	noError(t, err)
-	if !slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.Index == 150 }) || checksumPending(interrupted.path) {
-		t.Errorf("after the crash, List() has %d snapshots and checksumPending() = %t; want the snapshot at index 150 and false", len(list), checksumPending(interrupted.path))
+	if err != nil {
+		t.Fatalf("List() after the crash = %v, want nil", err)
+	}
+	listed := slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.Index == 150 })
+	if !listed || checksumPending(interrupted.path) {
+		t.Errorf("after the crash, the snapshot is listed = %t and checksumPending() = %t, want true and false", listed, checksumPending(interrupted.path))
 	}
 }

@@ -231,7 +231,9 @@ func without(all []*member, m *member) []*member {
 func write(t *testing.T, m *member, prefix string, n int) {
 	t.Helper()
 	for i := range n {
-		noError(t, m.raft.Apply(fmt.Appendf(nil, "%s%d", prefix, i), time.Second).Error())
+		if err := m.raft.Apply(fmt.Appendf(nil, "%s%d", prefix, i), time.Second).Error(); err != nil {
+			t.Fatalf("applying %s%d on member %s = %v, want nil", prefix, i, m.id, err)
+		}
 	}
 }
 

@@ -230,7 +230,9 @@ func TestAppendsProceedDuringAChunkedDeletion(t *testing.T) {
 	g := guardStores(t, Config{Raw: raw})
 	next := uint64(12501)
 	raw.onDelete = func() { // no guard holds a lock while the raw store works
-		noError(t, g.StoreLogs(entries(next, next, 1)))
+		if err := g.StoreLogs(entries(next, next, 1)); err != nil {
+			t.Fatalf("StoreLogs() during the deletion = %v, want nil", err)
+		}
 		next++
 	}
 	noError(t, g.DeleteRange(1, 12000))
@@ -313,7 +315,9 @@ func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 		}
 		return nil
 	}})
-	noError(t, g.GetLog(2, &e))
+	if err := g.GetLog(2, &e); err != nil {
+		t.Fatalf("GetLog() of the intact entry = %v, want nil", err)
+	}
 	if err := g.GetLog(1, &e); err == nil || e.Data != nil || len(g.fatal) != 1 {
 		t.Errorf("GetLog(1) returned %q, error %v, fatal %v; want no entry and one fatal error", e.Data, err, g.fatal)
 	}

@@ -139,7 +139,9 @@ func TestAppendsThatMayNotBeEarlyAreDurableOnReturn(t *testing.T) {
 				g.StoreEarly(c.may)
 			}
 			noError(t, g.StoreLogs(c.entries))
-			noError(t, g.Durable(2, nil))
+			if err := g.Durable(2, nil); err != nil {
+				t.Fatalf("Durable() after a synchronous append = %v, want nil", err)
+			}
 		})
 	}
 }
@@ -155,7 +157,9 @@ func TestAtMostMaxEarlyAppendsAwaitTheirSync(t *testing.T) {
 		for range MaxEarly { // If the last append were early too, Durable would block forever.
 			raw.synced <- nil
 		}
-		noError(t, g.Durable(MaxEarly+1, nil))
+		if err := g.Durable(MaxEarly+1, nil); err != nil {
+			t.Fatalf("Durable() after MaxEarly syncs = %v, want nil", err)
+		}
 	})
 }
 
@@ -182,12 +186,16 @@ func TestAppendEntriesReturnsOnlyAfterTheLeadersSync(t *testing.T) {
 			returned <- tr.AppendEntries("b", "b", &raft.AppendEntriesRequest{Entries: entries(1, 2, 1)}, &raft.AppendEntriesResponse{})
 		}()
 		synctest.Wait()
-		noError(t, tr.AppendEntries("b", "b", &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
+		if err := tr.AppendEntries("b", "b", &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}); err != nil {
+			t.Fatalf("AppendEntries() without entries during the leader's sync = %v, want nil", err)
+		}
 		if len(returned) != 0 {
 			t.Fatal("AppendEntries() returned before the leader's own sync")
 		}
 		raw.synced <- nil
-		noError(t, <-returned)
+		if err := <-returned; err != nil {
+			t.Fatalf("AppendEntries() after the leader's sync = %v, want nil", err)
+		}
 	})
 }
 

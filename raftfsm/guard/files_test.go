@@ -76,7 +76,9 @@ func TestOpenStoreMakesExistingFilesDurable(t *testing.T) {
 		noError(t, store.Close())
 		disk.losePower(t)
 		store, err = openStore(disk, dir, testIdentity)
-		noError(t, err)
+		if err != nil {
+			t.Fatalf("openStore() after the power loss = %v, want nil", err)
+		}
 		noError(t, store.Close())
 	})
 	t.Run("snapshot", func(t *testing.T) {

@@ -68,7 +68,9 @@ func TestADirectoryKeepsItsIdentityAndLog(t *testing.T) {
 	dir := usedDirectory(t)
 	for _, want := range []Identity{testIdentity, {Name: "a"}, {Cluster: "c1"}, {}} {
 		store, err := OpenStore(dir, want)
-		noError(t, err)
+		if err != nil {
+			t.Fatalf("OpenStore(%+v) of a used directory = %v, want nil", want, err)
+		}
 		if got := store.Identity; got.Name != "a" || got.Cluster != "c1" || len(got.Store) != 2*storeIDBytes {
 			t.Errorf("OpenStore(%+v) has the identity %+v, want member a of c1 with a store ID", want, got)
 		}
@@ -169,7 +171,9 @@ func TestBoltTakesAnEmptyFileForANewStore(t *testing.T) {
 	path := filepath.Join(usedDirectory(t), BoltFile)
 	damage(t, path, func([]byte) []byte { return nil })
 	db, err := OpenBolt(path)
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("OpenBolt() of the emptied file = %v, want nil; is the guard still needed?", err)
+	}
 	defer db.Close()
 	if last, err := db.LastIndex(); err != nil || last != 0 {
 		t.Errorf("LastIndex() of the emptied file = %d, %v, want 0, nil; is the guard still needed?", last, err)
@@ -192,10 +196,14 @@ func TestOpenStoreCompletesAnInterruptedFirstStart(t *testing.T) {
 			dir := t.TempDir()
 			left(t, dir)
 			store, err := OpenStore(dir, testIdentity)
-			noError(t, err)
+			if err != nil {
+				t.Fatalf("OpenStore() after the interrupted first start = %v, want nil", err)
+			}
 			noError(t, store.Close())
 			store, err = OpenStore(dir, Identity{})
-			noError(t, err)
+			if err != nil {
+				t.Fatalf("the next OpenStore(), without an identity = %v, want nil", err)
+			}
 			noError(t, store.Close())
 		})
 	}
@@ -240,7 +248,7 @@ func TestOpenStoreRefusesADirectoryThatIsAlreadyOpen(t *testing.T) {
 	defer store.Close()
 	other, err := OpenStore(dir, testIdentity)
 	if got := reasonOf(t, other, err); got != ReasonLocked {
-		t.Errorf("OpenStore() failed with reason %q, want %q", got, ReasonLocked)
+		t.Fatalf("a second OpenStore() failed with reason %q, want %q", got, ReasonLocked)
 	}
 	if !strings.Contains(err.Error(), "another holt process is using this data directory") {
 		t.Errorf("OpenStore() = %v, want it to mention another holt process", err)
@@ -251,7 +259,9 @@ func TestIdentityFileIsPlainJSON(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join(usedDirectory(t), IdentityFile))
 	noError(t, err)
 	var f map[string]any
-	noError(t, json.Unmarshal(b, &f))
+	if err := json.Unmarshal(b, &f); err != nil {
+		t.Fatalf("decoding the identity file %q as plain JSON = %v, want nil", b, err)
+	}
 	if f["version"] != 1.0 || f["cluster"] != "c1" || f["name"] != "a" {
 		t.Errorf("the identity file is %s, want version 1, cluster c1 and name a", b)
 	}
