@@ -39,7 +39,9 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 		cmd := bin.Command(ctx, append(args, "--endpoints", follower.URL, "--timeout", "2m")...)
 		cmd.Stderr = os.Stderr
 		out, err := cmd.Output()
-		must(err)
+		if err != nil {
+			t.Fatalf("holt %v failed: %v, want it to succeed", args, err)
+		}
 		return out
 	}
 	random := make([]byte, size)
@@ -50,7 +52,10 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 		t.Helper()
 		for path, want := range values {
 			got, err := m.Client().Get(ctx, prefix+path, client.Linearizable)
-			if must(err); !bytes.Equal(got.Data, want) {
+			if err != nil {
+				t.Fatalf("reading %s on member %s failed: %v, want the value that was written", prefix+path, m.Name, err)
+			}
+			if !bytes.Equal(got.Data, want) {
 				t.Fatalf("on member %s, %s differs from the value that was written", m.Name, prefix+path)
 			}
 		}

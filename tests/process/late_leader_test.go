@@ -1,6 +1,7 @@
 package process
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -40,10 +41,13 @@ func (h *blackHole) Write(b []byte) (int, error) {
 func awaitHandover(t *testing.T, old, follower *harness.Member) {
 	t.Helper()
 	start, c := time.Now(), follower.Client()
-	harness.Eventually(t, harness.SettleTime, "another member leads", func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, "a member other than "+old.Name+" leads", func() (any, bool) {
 		awaitWrite(t, follower, "/small")
 		now, err := c.Cluster(t.Context())
-		return err == nil && now.Leader != "" && now.Leader != old.Name
+		if err != nil {
+			return err, false
+		}
+		return fmt.Sprintf("the leader is %q", now.Leader), now.Leader != "" && now.Leader != old.Name
 	})
 	t.Logf("another member committed a write after %v", time.Since(start))
 }

@@ -87,14 +87,14 @@ func retryUntilStatus(t *testing.T, c *harness.Cluster, want int, method, target
 		key = fmt.Sprintf("%s-%d", t.Name(), rand.Uint64())
 	}
 	attempt := *sessionClient
-	harness.Eventually(t, harness.SettleTime, fmt.Sprintf("%s %s returns %d", method, target, want), func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("%s %s returns %d", method, target, want), func() (any, bool) {
 		sent := time.Now()
 		status, response = sendBy(t.Context(), &attempt, method, c.Members[i%len(c.Members)].URL+target, session, key, body)
 		if time.Since(sent) >= attempt.Timeout { // The member may be slow rather than frozen.
 			attempt.Timeout += attempt.Timeout / 4
 		}
 		i++
-		return status == want
+		return fmt.Sprintf("%d %s", status, response), status == want
 	})
 	return response
 }
@@ -113,14 +113,14 @@ func openHTTPSession(t *testing.T, c *harness.Cluster, timeout time.Duration, ep
 	l.renewed = time.Now()
 	// 409 counts as success, because an earlier attempt whose response was lost may have created the znode.
 	var created bool
-	harness.Eventually(t, harness.SettleTime, ephemeral+" exists", func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, ephemeral+" exists", func() (any, bool) {
 		m := c.Members[rand.IntN(len(c.Members))]
 		status, response := send(t.Context(), http.MethodPost, m.URL+"/v1/znodes"+ephemeral+"?mode=ephemeral", l.ID, "")
 		created = status == http.StatusCreated || status == http.StatusConflict
 		if status == http.StatusGone {
 			t.Fatalf("the new session expired before its ephemeral znode was created: %s", response)
 		}
-		return created
+		return fmt.Sprintf("%d %s", status, response), created
 	})
 	return l
 }

@@ -185,7 +185,10 @@ func testLinearizableUnderFaults(t *testing.T, c *harness.Cluster, fault func(ro
 	awaitOps := func(n int64) {
 		t.Helper()
 		from := h.count.Load()
-		harness.Eventually(t, harness.SettleTime, "the clients complete more operations", func() bool { return h.count.Load() >= from+n })
+		harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("the clients complete %d more operations", n), func() (any, bool) {
+			done := h.count.Load() - from
+			return done, done >= n
+		})
 	}
 	for i := range rounds {
 		awaitOps(200)

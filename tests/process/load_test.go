@@ -141,7 +141,10 @@ func (l *load) record(ctx context.Context, begun time.Time, err error) bool {
 func (l *load) awaitWrites(n int64) {
 	l.t.Helper()
 	from := l.acks.Load()
-	harness.Eventually(l.t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return l.acks.Load() >= from+n })
+	harness.EventuallyObserved(l.t, harness.SettleTime, fmt.Sprintf("%d more writes are acknowledged", n), func() (any, bool) {
+		acks := l.acks.Load() - from
+		return acks, acks >= n
+	})
 }
 
 // end stops the writers.

@@ -36,7 +36,7 @@ func lockCommand(t *testing.T, urls []string, args ...string) *exec.Cmd {
 // awaitPIDs waits until dir has n PID files, and returns the process IDs.
 func awaitPIDs(t *testing.T, dir string, n int) (all []int) {
 	t.Helper()
-	harness.Eventually(t, harness.SettleTime, fmt.Sprintf("%d processes run", n), func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("%d processes have written their IDs", n), func() (any, bool) {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.pid"))
 		all = nil
 		for _, file := range files {
@@ -45,7 +45,7 @@ func awaitPIDs(t *testing.T, dir string, n int) (all []int) {
 				all = append(all, pid)
 			}
 		}
-		return len(all) == n
+		return all, len(all) == n
 	})
 	return all
 }

@@ -93,9 +93,9 @@ func startClosedCluster(t *testing.T, byACL bool) *closedCluster {
 		"HOLT_SUPER": rootDigest, "HOLT_REQUIRE_LOGIN": "true", "HOLT_MONITOR_GROUP": "monitors", "HOLT_BACKUP_GROUP": "backups",
 	}).Start().Members[0]
 	c := &closedCluster{Member: m, byACL: byACL}
-	harness.Eventually(t, harness.ReadyTime, "the cluster has its newest version", func() bool {
-		status, _ := sendAsUser(t, m, "root", "root", "PUT", "/v1/users/"+limitedUser, `{"password":"`+limitedUser+`"}`)
-		return status < http.StatusBadRequest
+	harness.EventuallyObserved(t, harness.ReadyTime, "the cluster has its newest version and can store a user", func() (any, bool) {
+		status, body := sendAsUser(t, m, "root", "root", "PUT", "/v1/users/"+limitedUser, `{"password":"`+limitedUser+`"}`)
+		return fmt.Sprintf("%d %s", status, body), status < http.StatusBadRequest
 	})
 	for user, group := range map[string]string{referenceUser: "superusers", "monitor": roleUsers["monitor"], "backup": roleUsers["backup"]} {
 		c.must(t, "PUT", "/v1/users/"+user, fmt.Sprintf(`{"password":%q,"groups":[%q]}`, user, group))
@@ -515,10 +515,10 @@ func TestKeyedSwapOfATeamIsReplayedByRelease15(t *testing.T) {
 	} {
 		request := fmt.Sprintf("%s\nIdempotency-Key: key-%d\n\n"+`{"path":"/a","data":""}`, tt.request, i)
 		send := func(m *harness.Member) (status int, body string) {
-			harness.Eventually(t, harness.SettleTime, "member "+m.Name+" has an outcome", func() bool {
+			harness.EventuallyObserved(t, harness.SettleTime, fmt.Sprintf("%q on member %s returns a status below 500", tt.request, m.Name), func() (any, bool) {
 				sendRequestText(t, m.URL, "root", "POST /v1/sync")
 				status, body = sendRequestText(t, m.URL, limitedUser, request)
-				return status < http.StatusInternalServerError
+				return fmt.Sprintf("%d %s", status, body), status < http.StatusInternalServerError
 			})
 			// The releases may word a problem differently.
 			return status, regexp.MustCompile(`"detail":"(\\.|[^"])*"`).ReplaceAllString(body, "")

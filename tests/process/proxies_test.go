@@ -157,13 +157,13 @@ func startProxy(t *testing.T, m *harness.Member, name, conf, ready string, args 
 			t.Logf("%s with\n%s\nlogged\n%s", name, conf, stderr.String())
 		}
 	})
-	harness.Eventually(t, harness.ReadyTime, name+" serves", func() bool {
+	harness.EventuallyObserved(t, harness.ReadyTime, name+" returns 200 for "+ready, func() (any, bool) {
 		res, err := http.Get("http://" + addr + ready)
 		if err != nil {
-			return false
+			return err, false
 		}
 		defer res.Body.Close()
-		return res.StatusCode == http.StatusOK
+		return res.Status, res.StatusCode == http.StatusOK
 	})
 	return "http://" + addr
 }

@@ -30,7 +30,10 @@ func startZooKeeperBalancer(t *testing.T, c *zktest.Cluster) string {
 	file := filepath.Join(t.TempDir(), "conf")
 	write(t, file, []byte(strings.NewReplacer(changes...).Replace(proxySettings(t, "The ZooKeeper port"))+"\n"))
 	bin.StartProgram(t, nil, program, "-db", "-f", file)
-	harness.Eventually(t, harness.ReadyTime, "the balancer serves", func() bool { return zktest.Word(addr, "isro") == "rw" })
+	harness.EventuallyObserved(t, harness.ReadyTime, "isro through the balancer returns rw", func() (any, bool) {
+		reply := zktest.Word(addr, "isro")
+		return reply, reply == "rw"
+	})
 	return addr
 }
 
@@ -64,10 +67,10 @@ func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {
 	}
 	serving := func() *harness.Member {
 		at := -1
-		harness.Eventually(t, harness.SettleTime, "the client reads its znode through a member", func() bool {
+		harness.EventuallyObserved(t, harness.SettleTime, "the client reads its znode through a member", func() (any, bool) {
 			_, _, err := conn.Get("/mine") // The ACL admits only the client's own address.
 			at = slices.IndexFunc(c.Members, func(m *harness.Member) bool { return m.Metric("holt_zookeeper_sessions") == 1 })
-			return err == nil && at >= 0
+			return fmt.Sprintf("read error: %v, a member has the session: %t", err, at >= 0), err == nil && at >= 0
 		})
 		return c.Members[at]
 	}

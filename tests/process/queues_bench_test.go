@@ -237,7 +237,10 @@ func (w *waitingWorkers) wait(poll workerPoll) (answered func()) {
 			}
 		})
 	}
-	harness.Eventually(w.b, time.Minute, "all workers wait", func() bool { return int(w.member.Metric("holt_long_polls")) == len(w.queues) })
+	harness.EventuallyObserved(w.b, time.Minute, fmt.Sprintf("all %d workers wait", len(w.queues)), func() (any, bool) {
+		waiting := int(w.member.Metric("holt_long_polls"))
+		return waiting, waiting == len(w.queues)
+	})
 	return workers.Wait
 }
 

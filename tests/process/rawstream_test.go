@@ -64,5 +64,8 @@ func (s *rawStream) received(t *testing.T) string {
 // await waits until the stream contains text.
 func (s *rawStream) await(t *testing.T, text string) {
 	t.Helper()
-	harness.Eventually(t, endTime, text, func() bool { return strings.Contains(s.received(t), text) })
+	harness.EventuallyObserved(t, endTime, fmt.Sprintf("the stream contains %q", text), func() (any, bool) {
+		got := s.received(t)
+		return got, strings.Contains(got, text)
+	})
 }

@@ -91,7 +91,10 @@ func (s *recipeShell) read(file string) string {
 // await waits until a file contains the text.
 func (s *recipeShell) await(file, text string) {
 	s.t.Helper()
-	harness.Eventually(s.t, harness.SettleTime, text+" in "+file, func() bool { return strings.Contains(s.read(file), text) })
+	harness.EventuallyObserved(s.t, harness.SettleTime, fmt.Sprintf("the file %s contains %q", file, text), func() (any, bool) {
+		got := s.read(file)
+		return strconv.Quote(got), strings.Contains(got, text)
+	})
 }
 
 // numbers returns the numbers that the scripts have recorded in a file, which need not exist yet.

@@ -212,16 +212,16 @@ func awaitPromotion(t *testing.T, m *harness.Member) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	harness.Eventually(t, harness.SettleTime, "the replacement votes", func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, m.Name+" is a voter at "+m.RaftAddr+" in a cluster of three", func() (any, bool) {
 		cl, err := root.Cluster(t.Context())
 		if err != nil {
-			return false
+			return err, false
 		}
 		for _, known := range cl.Members {
 			if known.ID == m.Name {
-				return known.Voter && known.RaftAddr == m.RaftAddr && len(cl.Members) == 3
+				return cl.Members, known.Voter && known.RaftAddr == m.RaftAddr && len(cl.Members) == 3
 			}
 		}
-		return false
+		return cl.Members, false
 	})
 }

@@ -146,9 +146,10 @@ func (r *runbooks) shuffled() []*harness.Member {
 func (r *runbooks) awaitStatus(texts ...string) {
 	r.t.Helper()
 	texts = append(texts, "\na ", "\nb ", "\nc ")
-	harness.Eventually(r.t, harness.SettleTime, "holt status succeeds", func() bool {
+	harness.EventuallyObserved(r.t, harness.SettleTime, fmt.Sprintf("holt status succeeds and prints %q", texts), func() (any, bool) {
 		status, out := r.run("holt status")
-		return status == 0 && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		return fmt.Sprintf("exit status %d:\n%s", status, out),
+			status == 0 && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
 	})
 }
 
@@ -341,5 +342,8 @@ func (r *runbooks) checkApplication(mayHaveEnded bool) {
 }
 
 func (r *runbooks) awaitMessage(wanted func(client.Message) bool) {
-	harness.Eventually(r.t, harness.SettleTime, "the stream delivers the message", func() bool { return wanted(r.nextMessage()) })
+	harness.EventuallyObserved(r.t, harness.SettleTime, "the stream delivers the expected message", func() (any, bool) {
+		message := r.nextMessage()
+		return string(message.JSON), wanted(message)
+	})
 }

@@ -144,7 +144,7 @@ func (r *scriptRig) send(method, route, body string) string {
 	client := http.Client{Timeout: harness.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	var status int
 	var text []byte
-	r.await(method+" "+route+" has a result", func() bool {
+	harness.EventuallyObserved(r.t, harness.SettleTime, method+" "+route+" returns a status below 500", func() (any, bool) {
 		req, err := http.NewRequest(method, r.members[2].URL+"/v1"+route, strings.NewReader(body))
 		if err != nil {
 			r.t.Fatal(err)
@@ -153,12 +153,12 @@ func (r *scriptRig) send(method, route, body string) string {
 		req.Header.Set("Idempotency-Key", key)
 		res, err := client.Do(req)
 		if err != nil {
-			return false
+			return err, false
 		}
 		defer res.Body.Close()
 		status = res.StatusCode
 		text, err = io.ReadAll(res.Body)
-		return err == nil && status < http.StatusInternalServerError
+		return fmt.Sprintf("%d %.300s (read error: %v)", status, text, err), err == nil && status < http.StatusInternalServerError
 	})
 	if status >= http.StatusBadRequest && status != http.StatusNotFound && status != http.StatusGone {
 		r.t.Fatalf("%s %s = %d %s, want success", method, route, status, text)
@@ -201,9 +201,9 @@ func (r *scriptRig) children(path string) []listedChild {
 
 func (r *scriptRig) awaitChildren(path string, count int) (children []listedChild) {
 	r.t.Helper()
-	r.await(fmt.Sprintf("%s has %d children", path, count), func() bool {
+	harness.EventuallyObserved(r.t, harness.SettleTime, fmt.Sprintf("%s has %d children", path, count), func() (any, bool) {
 		children = r.children(path)
-		return len(children) == count
+		return children, len(children) == count
 	})
 	return children
 }
@@ -267,13 +267,14 @@ func (s *runningScript) output() string { return s.r.read(s.name + ".out") }
 
 func (s *runningScript) awaitOutput(text string) {
 	s.r.t.Helper()
-	s.r.await(fmt.Sprintf("%s has printed %q", s.args[0], text), func() bool {
+	harness.EventuallyObserved(s.r.t, harness.SettleTime, fmt.Sprintf("%q has printed %q", s.args, text), func() (any, bool) {
 		exited := s.hasExited()
-		found := strings.Contains(s.output(), text)
+		output := s.output()
+		found := strings.Contains(output, text)
 		if exited && !found {
-			s.r.t.Fatalf("%q has exited after the output %q, want %q", s.args, s.output(), text)
+			s.r.t.Fatalf("%q has exited after the output %q, want %q", s.args, output, text)
 		}
-		return found
+		return fmt.Sprintf("%q", output), found
 	})
 }
 

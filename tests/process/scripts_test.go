@@ -343,12 +343,18 @@ func (f *followingScripts) change(word string) {
 	f.r.put(scriptConfig, word)
 	f.r.put(scriptOrders+"/"+word, "")
 	f.instances.awaitOutput(`["@here:80","` + word + `"]`)
-	f.r.await("the config file contains "+word, func() bool { return f.r.read("config") == word })
+	harness.EventuallyObserved(f.r.t, harness.SettleTime, "the config file contains "+word, func() (any, bool) {
+		config := f.r.read("config")
+		return config, config == word
+	})
 	f.watch.awaitOutput("/orders/" + word)
 
 	zxids := regexp.MustCompile(`"zxid":(\d+)`).FindAllStringSubmatch(f.watch.output(), -1)
 	printed, _ := strconv.Atoi(zxids[len(zxids)-1][1])
-	f.r.await("the watch has saved its position", func() bool { return f.r.savedPosition() >= printed })
+	harness.EventuallyObserved(f.r.t, harness.SettleTime, fmt.Sprintf("the watch has saved the position %d", printed), func() (any, bool) {
+		saved := f.r.savedPosition()
+		return saved, saved >= printed
+	})
 }
 
 func (r *scriptRig) savedPosition() int {

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -84,9 +85,9 @@ func watchFor(d time.Duration, check func()) {
 // awaitDoctor waits until holt doctor prints text for the endpoint of m.
 func awaitDoctor(t *testing.T, m *harness.Member, text string) {
 	t.Helper()
-	harness.Eventually(t, harness.SettleTime, "the doctor of "+m.Name+" prints "+text, func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, "holt doctor fails on "+m.Name+" and prints "+text, func() (any, bool) {
 		code, out := holt(t, "doctor", "--endpoints", m.URL)
-		return code != 0 && strings.Contains(out, text)
+		return fmt.Sprintf("exit status %d:\n%s", code, out), code != 0 && strings.Contains(out, text)
 	})
 }
 

@@ -92,8 +92,9 @@ func startLockWaiters(t *testing.T, victim, other *harness.Member) *lockWaiters 
 	for _, path := range []string{"/v1/watch/never", "/v1/znodes/never?wait=5m"} {
 		go func() { w.ended <- statusAtEnd(t.Context(), victim.URL+path) }()
 	}
-	harness.Eventually(t, harness.SettleTime, "all clients wait at the victim", func() bool {
-		return victim.Metric("holt_long_polls") >= 3 && victim.Sum(`holt_event_streams\{.*\}`) >= 1
+	harness.EventuallyObserved(t, harness.SettleTime, "the victim has at least 3 long polls and a stream", func() (any, bool) {
+		polls, streams := victim.Metric("holt_long_polls"), victim.Sum(`holt_event_streams\{.*\}`)
+		return fmt.Sprintf("%v long polls and %v streams", polls, streams), polls >= 3 && streams >= 1
 	})
 	return w
 }
@@ -116,15 +117,16 @@ func statusAtEnd(ctx context.Context, url string) int {
 	return res.StatusCode
 }
 
-// await writes through the healthy member until ok returns true, and logs how long that took since the fault.
-func (w *lockWaiters) await(fault time.Time, what string, ok func() bool) {
+// await writes through the healthy member until check returns true, and logs how long that took since the fault. A
+// timeout reports the last value that check observed.
+func (w *lockWaiters) await(fault time.Time, what string, check func() (observed any, ok bool)) {
 	w.t.Helper()
 	writer := w.other.Client()
-	harness.Eventually(w.t, sickPatience, what, func() bool {
+	harness.EventuallyObserved(w.t, sickPatience, what, func() (any, bool) {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 200*time.Millisecond)
 		defer cancel()
 		_, _ = writer.Put(ctx, "/load", []byte("x"), client.Any()) // Writes fail until a sick leader is replaced.
-		return ok()
+		return check()
 	})
 	w.t.Logf("%s after %v", what, time.Since(fault).Round(100*time.Millisecond))
 }
@@ -133,14 +135,17 @@ func (w *lockWaiters) await(fault time.Time, what string, ok func() bool) {
 // but serves local reads.
 func (w *lockWaiters) awaitCause(fault time.Time, cause string) {
 	w.t.Helper()
-	w.await(fault, "/readyz reports "+cause, func() bool {
+	w.await(fault, "/readyz reports "+cause, func() (any, bool) {
 		status, _, body := w.victim.Get("/readyz")
-		return status == http.StatusServiceUnavailable && strings.Contains(body, cause+":")
+		return fmt.Sprintf("%d %s", status, body), status == http.StatusServiceUnavailable && strings.Contains(body, cause+":")
 	})
 	if got := w.victim.Sum(`holt_unhealthy\{cause="` + cause + `"\}`); got != 1 {
 		w.t.Errorf("holt_unhealthy for %s = %v, want 1", cause, got)
 	}
-	w.await(fault, "the ZooKeeper client is disconnected", func() bool { return w.victim.Metric("holt_zookeeper_sessions") == 0 })
+	w.await(fault, "the ZooKeeper client is disconnected", func() (any, bool) {
+		sessions := w.victim.Metric("holt_zookeeper_sessions")
+		return fmt.Sprintf("%v sessions", sessions), sessions == 0
+	})
 	if got := zktest.Word(zktest.Addr(w.victim), "isro"); got == "rw" {
 		w.t.Errorf("isro = %q on the unhealthy member, want a response that it is not serving", got)
 	}
@@ -164,7 +169,10 @@ func (w *lockWaiters) release(fault time.Time) {
 	if err := w.holder.Close(w.t.Context()); err != nil {
 		w.t.Fatalf("closing the lock holder's session through the healthy member failed: %v, want it to succeed", err)
 	}
-	w.await(fault, "all waiters have their locks", func() bool { return len(w.acquired) == cap(w.acquired) })
+	w.await(fault, "all waiters have their locks", func() (any, bool) {
+		n := len(w.acquired)
+		return fmt.Sprintf("%d of %d waiters have returned", n, cap(w.acquired)), n == cap(w.acquired)
+	})
 	for range cap(w.acquired) {
 		if err := <-w.acquired; err != nil {
 			w.t.Errorf("a waiter did not get its lock: %v", err)
@@ -217,8 +225,9 @@ func TestALeaderThatCannotBeDialedHandsOver(t *testing.T) {
 	w := startLockWaiters(t, leader, followers[0])
 	s.BlockInbound(leader)
 	begun := time.Now()
-	w.await(begun, "another member leads", func() bool {
-		return followers[0].Metric("holt_raft_is_leader")+followers[1].Metric("holt_raft_is_leader") == 1
+	w.await(begun, "another member leads", func() (any, bool) {
+		leaders := followers[0].Metric("holt_raft_is_leader") + followers[1].Metric("holt_raft_is_leader")
+		return fmt.Sprintf("%v other members lead", leaders), leaders == 1
 	})
 	w.release(begun)
 }
@@ -269,7 +278,10 @@ func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	if got := leader.Status("/livez"); got != http.StatusInternalServerError || !leader.Log.Has("stuck", "ApplyBatch") {
 		t.Errorf("/livez = %d, want 500 and the stack in the log", got)
 	}
-	w.await(begun, "another member leads", func() bool { return leader.Metric("holt_raft_is_leader") == 0 })
+	w.await(begun, "the stuck member gives up leadership", func() (any, bool) {
+		isLeader := leader.Metric("holt_raft_is_leader")
+		return fmt.Sprintf("holt_raft_is_leader %v", isLeader), isLeader == 0
+	})
 	leader.Signal(syscall.SIGTERM)
 	if status := leader.Exit(30 * time.Second); status != 0 {
 		t.Errorf("the stuck member exited with status %d after SIGTERM, want 0", status)

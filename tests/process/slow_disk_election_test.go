@@ -26,11 +26,11 @@ func startWithSlowSyncs(m *harness.Member, binary *harness.Binary, delay time.Du
 func awaitWrite(t *testing.T, m *harness.Member, path string) {
 	t.Helper()
 	c := m.Client()
-	harness.Eventually(t, harness.SettleTime, "a write through member "+m.Name+" succeeds", func() bool {
+	harness.EventuallyObserved(t, harness.SettleTime, "a write of "+path+" through member "+m.Name+" succeeds", func() (any, bool) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		_, err := c.Put(ctx, path, []byte("x"), client.Any())
-		return err == nil
+		return err, err == nil
 	})
 }
 

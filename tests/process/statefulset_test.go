@@ -88,9 +88,13 @@ func (p *pods) holt(args string, wantStatus int, wantOutput string) {
 func (p *pods) waits(ordinal int, reason string) {
 	p.t.Helper()
 	m := p.members[ordinal]
-	harness.Eventually(p.t, harness.ReadyTime, m.Name+" waits because "+reason, func() bool {
+	harness.EventuallyObserved(p.t, harness.ReadyTime, fmt.Sprintf("%s is live and its /readyz returns 503 with %q", m.Name, reason), func() (any, bool) {
 		status, _, body := m.Get("/readyz")
-		return status == http.StatusServiceUnavailable && strings.Contains(body, reason) && m.Status("/livez") == http.StatusOK
+		if status != http.StatusServiceUnavailable || !strings.Contains(body, reason) {
+			return fmt.Sprintf("/readyz returned %d %s", status, body), false
+		}
+		live := m.Status("/livez")
+		return fmt.Sprintf("/livez returned %d", live), live == http.StatusOK
 	})
 }
 
@@ -189,8 +193,8 @@ func TestAPodWithADamagedVolumeAdvisesDeletingItsClaim(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.start(0)
-	if m.Exit(harness.ReadyTime) == 0 || !m.Log.Has("delete the pod's volume claim") {
-		t.Errorf("the pod should fail and advise deleting its volume claim, but printed:\n%s", m.Log)
+	if status := m.Exit(harness.ReadyTime); status == 0 || !m.Log.Has("delete the pod's volume claim") {
+		t.Errorf("the pod exited with status %d, want a failure and the advice to delete its volume claim:\n%s", status, m.Log)
 	}
 }
 

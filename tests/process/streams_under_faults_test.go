@@ -149,9 +149,12 @@ func TestStreamsAndSessionsWhileMembersAreKilledAndFrozen(t *testing.T) {
 func awaitNoChildren(t *testing.T, c *harness.Cluster, path string, within time.Duration) {
 	t.Helper()
 	cl := c.Client(0)
-	harness.Eventually(t, within, "there is nothing below "+path, func() bool {
+	harness.EventuallyObserved(t, within, path+" has no children", func() (any, bool) {
 		p, err := cl.Children(t.Context(), path, client.ChildrenQuery{})
-		return err == nil && len(p.Children) == 0
+		if err != nil {
+			return err, false
+		}
+		return p.Children, len(p.Children) == 0
 	})
 }
 
