@@ -63,7 +63,7 @@ func TestDecodeValidatesBatches(t *testing.T) {
 		{"a session", true, rawBatch(1, rawTxn(txnSession, ann, create))},
 		{"a session and a key", true, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), create))},
 		{"a session without its key", false, rawBatch(1, rawTxn(txnSession, nil, create))},
-		{"an unknown flag in a transaction header", false, rawBatch(1, rawTxn(txnFlags, nil, create))},
+		{"an unknown flag in a transaction header", false, rawBatch(1, rawTxn(0x80, nil, create))},
 		{"no transaction header", false, rawBatch(1, rawCommand(1, 1, create)[10:])},
 		{"a create with an idempotency key", true, idempotent(create)},
 		{"a watch with an idempotency key", false, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), watch))},

@@ -192,7 +192,7 @@ func TestDecodeValidatesCommands(t *testing.T) {
 		{"data larger than a znode's", false, rawCommand(1, 1, op{kind: 1, path: "/a", data: strings.Repeat(mib, 16) + "x"})},
 
 		{"kind of op 0", false, rawCommand(1, 1, op{path: "/a"})},
-		{"an unknown kind of op", false, rawCommand(1, 1, op{kind: 17, path: "/a"})},
+		{"an unknown kind of op", false, rawCommand(1, 1, op{kind: 1<<opTypeShift - 1, path: "/a"})},
 		{"a mode without its ttl", false, rawCommand(1, 1, op{kind: 1, mode: 5, path: "/a"})},
 		{"an unknown mode", false, rawCommand(1, 1, op{kind: 1, mode: 7, path: "/a"})},
 		{"a sequential mode without its ttl", false, rawCommand(1, 1, op{kind: 1, mode: 6, path: "/a"})},

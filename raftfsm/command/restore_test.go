@@ -87,8 +87,8 @@ func TestInvalidRestoreStepsAreRejected(t *testing.T) {
 			t.Errorf("%s: Decode() = %v, want ErrMalformed", what, err)
 		}
 	}
-	b := (&Command{Restore: &steps()[0]}).Append(nil)
-	b[bytes.IndexByte(b, byte(RestoreBegin))+1] = 2
+	b := (&Command{Restore: &RestoreStep{Kind: RestoreEnd}}).Append(nil) // This kind accepts all known flags.
+	b[bytes.IndexByte(b, byte(RestoreEnd))+1] = 0x80
 	var got Command
 	if err := got.Decode(b); !errors.Is(err, ErrMalformed) {
 		t.Errorf("Decode() with an unknown flag = %v, want ErrMalformed", err)
