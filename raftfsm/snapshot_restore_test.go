@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -334,25 +335,40 @@ func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 200 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 20)
 		fill(t, c, 0)
-		var before [3]uint64
+		var before, first [3]uint64 // each member's snapshot index before the restore, and its next one
 		for i := range c.Len() {
 			before[i] = c.SnapshotIndex(i)
+			c.Disk(i).Slow(20 * time.Millisecond) // The restore then spans many polls.
 		}
-		if _, err := restore(c, 0, time.Minute, b); err != nil {
+		// A later snapshot would hide one from the middle of the restore, so the indexes are polled throughout.
+		noteSnapshots := func() (all bool) {
+			for i := range c.Len() {
+				if index := c.SnapshotIndex(i); first[i] == 0 && index != before[i] {
+					first[i] = index
+				}
+			}
+			return !slices.Contains(first[:], 0)
+		}
+		ended := make(chan error, 1)
+		go func() {
+			_, err := restore(c, 0, time.Minute, b)
+			ended <- err
+		}()
+		c.Eventually("the restore ends", func() bool {
+			noteSnapshots()
+			return len(ended) > 0
+		})
+		if err := <-ended; err != nil {
 			t.Fatalf("Restore() of a backup larger than the snapshot threshold = %v, want nil", err)
 		}
 		applied := c.Node(0).Stats().AppliedIndex
 		mustPropose(t, c, 0, znode.PutOp(path("/after"), ""))
-		c.Eventually("a snapshot on every member", func() bool {
-			for i := range c.Len() {
-				if index := c.SnapshotIndex(i); index == before[i] {
-					return false
-				} else if index < applied {
-					t.Fatalf("%s took a snapshot at index %d, want none before the end of the restore at index %d", c.Name(i), index, applied)
-				}
+		c.Eventually("a snapshot on every member", noteSnapshots)
+		for i, index := range first {
+			if index < applied {
+				t.Errorf("%s took a snapshot at index %d, want none before the end of the restore at index %d", c.Name(i), index, applied)
 			}
-			return true
-		})
+		}
 	})
 }
 
