@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path"
@@ -175,13 +176,28 @@ func TestATruncatedOrInvalidDownloadLeavesNoBackupFile(t *testing.T) {
 	}
 }
 
+// interruptingReader calls interrupt before each read.
+type interruptingReader struct {
+	io.Reader
+	interrupt func()
+}
+
+func (r interruptingReader) Read(p []byte) (int, error) {
+	r.interrupt()
+	return r.Reader.Read(p)
+}
+
+// The interrupt arrives while snapshot restore reads the start of a valid backup to see whether it is encrypted.
 func TestARestoreInterruptedBeforeItsUploadChangesNothing(t *testing.T) {
 	s := serveAllModes(t)
+	backup, _ := mustExit(t, cli.ExitDone, "", "snapshot", "save", "-")
 	before := s.State().Zxid
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if exit, _, stderr := holt(ctx, "x", "snapshot", "restore", "-", "--replace"); exit == cli.ExitDone || exit == cli.ExitUnknown {
-		t.Errorf("the interrupted restore exited with status %d and printed %q, want a definite failure", exit, stderr)
+	defer cancel()
+	var stderr strings.Builder
+	con := &cli.Console{In: interruptingReader{strings.NewReader(backup), cancel}, Out: io.Discard, Err: &stderr}
+	if exit := execute(ctx, &commands{}, strings.Fields("snapshot restore - --replace"), con); exit == cli.ExitDone || exit == cli.ExitUnknown {
+		t.Errorf("the interrupted restore exited with status %d and printed %q, want a definite failure", exit, &stderr)
 	}
 	if s.State().Zxid != before {
 		t.Errorf("after the interrupted restore, the zxid is %d, want it unchanged at %d", s.State().Zxid, before)

@@ -321,8 +321,8 @@ func TestWatchExecRunsForEachPathAfterAReset(t *testing.T) {
 	}
 }
 
-// watch --document --once prints the subtree as a JSON document, and then the next version that differs from it. It
-// rejects two paths, an invalid path and --since.
+// watch --document --once prints the subtree as a JSON document, and exits after the next version that differs from it.
+// It rejects two paths, an invalid path and --since.
 func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	s := serve(t)
 	put(s, "/shop", "")
@@ -332,7 +332,7 @@ func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	put(s, "/shop/a", "1")
 	s.Apply(znode.PutOp(znode.MustPath("/shop/a"), "2"), znode.PutOp(znode.MustPath("/shop/b"), "true"))
 	w.awaitOutput(`{"a":1}` + "\n" + `{"a":2,"b":true}` + "\n")
-	if exit := w.interrupt(); exit != cli.ExitDone {
+	if exit := w.awaitExit(); exit != cli.ExitDone {
 		t.Errorf("watch --once exited with %d, want 0: %s", exit, w.err.String())
 	}
 	runCommandCases(t, []commandCase{

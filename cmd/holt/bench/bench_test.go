@@ -171,7 +171,7 @@ func TestRunRejectsAnInvalidConfigWithoutSendingRequests(t *testing.T) {
 		"unknown workload":  func(c *Config) { c.Works = []Work{"sleep"} },
 		"no clients":        func(c *Config) { c.Clients = []int{0} },
 		"many clients":      func(c *Config) { c.Clients = []int{MaxClients + 1} },
-		"many cells":        func(c *Config) { c.Clients = make([]int, MaxCells) },
+		"many cells":        func(c *Config) { c.Works, c.Clients = []Work{Read}, slices.Repeat([]int{1}, MaxCells+1) },
 		"zero duration":     func(c *Config) { c.Duration = 0 },
 		"duration too long": func(c *Config) { c.Duration = MaxDuration + 1 },
 		"warmup too long":   func(c *Config) { c.Warmup = MaxDuration + 1 },
