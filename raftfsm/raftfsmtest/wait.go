@@ -157,8 +157,9 @@ func (c *Cluster) Describe() string {
 			continue
 		}
 		s := n.Stats()
-		fmt.Fprintf(&b, "%s leader=%t ready=%t term=%d zxid=%d applied=%d commit=%d last=%d proposals=%d\n", h.name, s.Leader, s.Ready, s.Term, s.Zxid,
+		fmt.Fprintf(&b, "%s leader=%t ready=%t term=%d zxid=%d applied=%d commit=%d last=%d proposals=%d", h.name, s.Leader, s.Ready, s.Term, s.Zxid,
 			s.AppliedIndex, s.CommitIndex, s.LastIndex, s.Proposals)
+		fmt.Fprintf(&b, " version=%d noVote=%t digestZxid=%d\n", n.ClusterVersion(), s.NoVote, s.DigestZxid)
 	}
 	return b.String()
 }
