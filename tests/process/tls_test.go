@@ -32,7 +32,7 @@ func clientTLSConfig(t *testing.T, dir string) *tls.Config {
 	text, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	roots := x509.NewCertPool()
 	if err != nil || !roots.AppendCertsFromPEM(text) {
-		t.Fatalf("the CA cannot be read: %v", err)
+		t.Fatalf("reading ca.crt returned %q, %v, want a PEM certificate", text, err)
 	}
 	return &tls.Config{RootCAs: roots}
 }
@@ -117,7 +117,7 @@ func awaitCertificate(t *testing.T, m *harness.Member, file string) {
 	harness.Eventually(t, harness.SettleTime, m.Name+" has its new certificate", func() bool {
 		conn, err := tls.Dial("tcp", m.HTTPAddr, m.TLS)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("a TLS connection to %s after the renewal failed: %v, want it to succeed", m.Name, err)
 		}
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].Equal(pair.Leaf)
@@ -129,7 +129,7 @@ func checkPlaintextRefused(t *testing.T, m *harness.Member) {
 	t.Helper()
 	res, err := http.Get("http://" + m.HTTPAddr + "/v1/znodes/")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("a plaintext HTTP request failed: %v, want status 421", err)
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusMisdirectedRequest {

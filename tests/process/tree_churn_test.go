@@ -76,7 +76,7 @@ func (ch *treeChurn) write(c *client.Client, writer, n int) {
 		done, err = c.Txn(ch.t.Context(), []wire.Op{{Op: "set", Path: paths[0], Data: &data}, {Op: "set", Path: paths[1], Data: &data}})
 	}
 	if err != nil {
-		ch.t.Errorf("a transaction failed: %v", err)
+		ch.t.Errorf("a transaction on %v failed: %v, want it to succeed", paths, err)
 		return
 	}
 	ch.record(begun, done.Zxid, paths, data, !exists || n%3 != 0)

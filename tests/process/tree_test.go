@@ -65,7 +65,7 @@ func export(t *testing.T, c *client.Client) exported {
 	t.Helper()
 	tree, err := c.Tree(t.Context(), "/t", client.TreeQuery{WithData: true})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Tree(/t) during concurrent writes failed: %v, want an export", err)
 	}
 	defer tree.Close()
 	out := exported{zxid: tree.Zxid, churned: map[string]string{}}
@@ -76,11 +76,11 @@ func export(t *testing.T, c *client.Client) exported {
 			return out
 		}
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("reading the export at zxid %d failed: %v, want a line or io.EOF", tree.Zxid, err)
 		}
 		n, err := client.ParseTreeLine(line)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("ParseTreeLine(%q) failed: %v, want a znode", line, err)
 		}
 		if last := max(n.Stat.Czxid, n.Stat.Mzxid, n.Stat.Pzxid); last > tree.Zxid {
 			t.Errorf("%s was changed at zxid %d, after the export's zxid %d", n.Path, last, tree.Zxid)
@@ -175,7 +175,7 @@ func mustHolt(t *testing.T, c *harness.Cluster, args ...string) string {
 	t.Helper()
 	code, out := runHolt(t, c, args...)
 	if code != 0 {
-		t.Fatalf("holt %s: exit code %d\n%s", strings.Join(args, " "), code, out)
+		t.Fatalf("holt %s exited with %d, want 0:\n%s", strings.Join(args, " "), code, out)
 	}
 	return out
 }
@@ -331,7 +331,7 @@ func TestImportResumesAfterATruncatedStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := io.ReadFull(out, make([]byte, 64<<10)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the output of holt export failed: %v, want at least 64 KiB", err)
 	}
 	m.Kill()
 	n, err := io.Copy(io.Discard, out)

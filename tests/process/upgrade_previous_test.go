@@ -395,7 +395,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 		if i > 0 && version < newestVersion {
 			status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/cluster/upgrade", "")
 			if status != http.StatusConflict || !strings.Contains(body, fmt.Sprintf("member %s supports only version %d", m.Name, version)) {
-				t.Errorf("an upgrade in a mixed cluster returned %d %s, want 409 with the name of the old member", status, body)
+				t.Errorf("an upgrade in a mixed cluster returned %d %s, want 409 because %s supports only version %d", status, body, m.Name, version)
 			}
 		}
 		c.restart(m, syscall.SIGTERM, bin)
@@ -414,7 +414,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	const typed = `{"empty":{},"none":null}`
 	for target, body := range map[string]string{"/v1/documents/typed": typed, "/v1/tree/imported": `{"path":"/","data":"1","stat":{"type":"string"}}`} {
 		if got := c.mustSend(c.Members[0], "PUT", target, body); strings.Contains(got, "cluster version 13") != (version < 13) {
-			t.Errorf("PUT %s returned %s, want a warning about the types only before version 13", target, got)
+			t.Errorf("at cluster version %d, PUT %s returned %s, want a warning about the types only before version 13", version, target, got)
 		}
 	}
 	c.mustSend(c.Members[0], "POST", "/v1/txn", `{"ops":[{"op":"put","path":"/pin","data":"1","type":"string"}]}`)
@@ -496,7 +496,7 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	}
 	defer superuser.Close()
 	if _, err := superuser.EraseHistory(t.Context(), "/app/b", true); err != nil {
-		t.Fatal(err)
+		t.Fatalf("EraseHistory(/app/b) on the old release failed: %v, want it to succeed", err)
 	}
 	c.snapshot(last)
 	c.awaitComparison(c.Members...)

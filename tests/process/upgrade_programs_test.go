@@ -54,7 +54,7 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 		out := run("go test -vet=off -count=1 -v -skip TestTheExamplesOfTheManual/backups.md -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
 		for _, test := range tests {
 			if !strings.Contains(out, "--- PASS: "+test+" ") {
-				t.Errorf("%s of the previous release did not pass", test)
+				t.Errorf("go test %s of the previous release printed no PASS line for %s, want one:\n%.2000s", suite, test, out)
 			}
 		}
 	}

@@ -108,7 +108,7 @@ func survivesFault(h *commandHost, env []string, fault func()) {
 	}
 	for _, p := range []*processtest.Process{holder, leader} {
 		if status, _ := p.Exit(); status != 0 {
-			h.t.Errorf("a command that held a lock during the fault exited with status %d, want 0", status)
+			h.t.Errorf("a command that held a lock during the fault exited with status %d, want 0:\n%s", status, p.Output())
 		}
 	}
 }

@@ -74,7 +74,7 @@ func znodeOf(t *testing.T, c *client.Client, path string) *wire.Znode {
 	t.Helper()
 	z, err := c.GetJSON(t.Context(), path, client.Local)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("GetJSON(%s) failed: %v, want the znode", path, err)
 	}
 	return z
 }

@@ -19,7 +19,7 @@ func sampleTruth(t *testing.T) *Truth {
 	apply := func(s *znode.SessionKey, ops ...znode.Op) {
 		m.Advance(int64(m.Zxid()), 1)
 		if r := m.Apply(&znode.Txn{Ops: ops, Session: s}); r.Code != znode.OK {
-			t.Fatalf("Apply() = %s, want OK", r.Code)
+			t.Fatalf("Apply(%+v) = %s, want OK", ops, r.Code)
 		}
 		w.Publish(m.State())
 	}
@@ -133,7 +133,7 @@ func TestAResetIsValidOnlyIfTheEventBufferWasTrimmed(t *testing.T) {
 	whole := sampleTruth(t)
 	truth, err := NewTruth(whole.Records, whole.Last, []Floor{{At: 12, Zxid: 9}, {At: 14, Zxid: 11}})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("NewTruth() with a trimmed event buffer failed: %v, want it to succeed", err)
 	}
 	tests := []struct {
 		at, to znode.Zxid

@@ -221,7 +221,7 @@ func TestEveryCheckDetectsItsFaults(t *testing.T) {
 				if expected && err != nil {
 					covered[c.Name] = true
 					if !strings.HasPrefix(err.Error(), c.Name+": recording test, step ") {
-						t.Errorf("the error does not name the check, the recording and the step: %v", err)
+						t.Errorf("the check %s returned %q, want an error that begins with the check, the recording and the step", c.Name, err)
 					}
 				}
 			}

@@ -67,7 +67,7 @@ func TestPortabilityFaultsFindsUnportableShellCommands(t *testing.T) {
 	} {
 		got := strings.Join(portabilityFaults("\n\n"+page+"\n"), "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("portabilityFaults(%q) = %q, want %q", page, got, want)
+			t.Errorf("portabilityFaults(%q) = %q, want a fault that contains %q, or none if that is empty", page, got, want)
 		}
 	}
 }

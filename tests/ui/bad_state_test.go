@@ -40,7 +40,7 @@ func TestInvalidURLFragments(t *testing.T) {
 				return err == nil && len(text) > 20, text
 			})
 			if text, _ := p.Text(); strings.Contains(text, "go_goroutines") || strings.Contains(text, "openapi:") || strings.Contains(text, "had an internal error") {
-				t.Errorf("%.80s shows %.300s, want neither another route's response nor an internal error", hash, text)
+				t.Errorf("%.80s %s shows %.3000s, want neither another route's response nor an internal error", hash, how, text)
 			}
 			checkNothingExecuted(p)
 		}

@@ -47,7 +47,7 @@ func TestAComparisonMatchesHoltDiff(t *testing.T) {
 			What         []string
 		}
 		if err := json.Unmarshal([]byte(line), &c); err != nil {
-			t.Fatal(err)
+			t.Fatalf("decoding the line %q of holt diff failed: %v, want a JSON object", line, err)
 		}
 		want = append(want, strings.Join(append([]string{c.Change, c.Path}, c.What...), " "))
 	}

@@ -15,7 +15,7 @@ import (
 func put(t *testing.T, m *harness.Member, path, data string) {
 	t.Helper()
 	if _, err := m.Client().PutAs(context.Background(), path, []byte(data), client.Any(), client.Making{Parents: true}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("writing %s failed: %v, want it to succeed", path, err)
 	}
 }
 
@@ -88,7 +88,8 @@ func TestCopyingYieldsTheStoredText(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/text", Options{})
 	p.See("long long", "Lines end in CR LF.")
 	if got := copied(p, ".code"); got != strings.TrimSuffix(stored, "\r\n") && got != stored {
-		t.Errorf("copying the selection gave %d bytes, want %d; they end in %q", len(got), len(stored), got[max(0, len(got)-40):])
+		t.Errorf("copying the selection gave %d bytes that end in %q, want the %d stored bytes that end in %q",
+			len(got), got[max(0, len(got)-40):], len(stored), stored[max(0, len(stored)-40):])
 	}
 	Eval[bool](p, `navigator.clipboard.writeText = () => Promise.reject(new Error("no HTTPS")),
 		document.addEventListener("copy", e => { window.given = e.clipboardData.getData("text/plain") }), true`)
@@ -205,6 +206,6 @@ func TestTheJSONViewerAlignsSiblingKeysAndIndentsNestedKeys(t *testing.T) {
 	p.See(`"inner"`)
 	left := Eval[[]float64](p, `[...document.querySelectorAll(".json .key")].map((e) => e.getBoundingClientRect().left)`)
 	if len(left) != 4 || left[0] != left[1] || left[0] != left[3] || left[2] < left[0]+10 {
-		t.Errorf("the keys start at %v, want the third indented and the others aligned", left)
+		t.Errorf("the left edges of the keys are at %v px, want four, with the third indented by at least 10 px and the others aligned", left)
 	}
 }

@@ -77,7 +77,7 @@ func TestFaultsOfAPageFailItsTest(t *testing.T) {
 			p := chromium.Open(l, serveHTML(t, `<p>Text</p><script nonce="a">const up = () => document.querySelector("p").textContent = "done"; `+c.script+`; `+ends+`</script>`), Options{})
 			p.See("done")
 			if failures := l.end(); !strings.Contains(failures, c.failures) || (c.failures == "" && failures != "") {
-				t.Errorf("the reported failures are %q, want %q", failures, c.failures)
+				t.Errorf("the reported failures are %q, want one that contains %q, or none if that is empty", failures, c.failures)
 			}
 		})
 	}
@@ -144,6 +144,7 @@ func TestInputHelpers(t *testing.T) {
 	p.Axe("the form")
 }
 
+// Page.AxeInBoth runs the accessibility checker axe-core in the light and dark colour schemes, and reports its findings.
 func TestAxeReportsAMissingLabelAndLowContrast(t *testing.T) {
 	t.Parallel()
 	l := &failureRecorder{TB: t}

@@ -185,7 +185,7 @@ func TestTheHistoryReadsOnlyTheSizesOfLargeVersions(t *testing.T) {
 		t.Errorf("%d versions were read in full, want 2", n)
 	}
 	if n := Eval[int](p, reads+`.length`); n != 3 {
-		t.Errorf("the page read versions with %d requests, want one for the list and two for the difference", n)
+		t.Errorf("the page read versions with %d requests, want 3: one for the list and two for the difference", n)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
 		sizes := Eval[[]int](p, `performance.getEntriesByType("resource")
 			.filter((e) => /history.*include=|[?&]at=/.test(e.name)).map((e) => e.decodedBodySize)`)
 		if len(sizes) != want || slices.Max(sizes) > 20<<10 {
-			t.Errorf("the responses with values have the sizes %v, want %d without the large value", sizes, want)
+			t.Errorf("the responses with values have %v bytes, want %d responses of at most 20 KiB", sizes, want)
 		}
 	}
 	p.See("old-18 string → new-18", "20 KiB → 20 KiB")

@@ -45,7 +45,7 @@ func TestSearchingAndMarkingWorkWithAMouse(t *testing.T) {
 	p.Fill("Path", "/app/co")
 	p.Find("option", "config")
 	if after := Eval[float64](p, field); after != before {
-		t.Errorf("the suggestions moved the field from %v to %v, so a click on it could hit a suggestion", before, after)
+		t.Errorf("the suggestions moved the top of the field from %v to %v px, want it to stay so that a click cannot hit a suggestion", before, after)
 	}
 	p.Click("option", "config")
 	p.Find("heading", "config")

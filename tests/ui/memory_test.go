@@ -104,7 +104,7 @@ func TestEditingGzipDataAndUploadingFiles(t *testing.T) {
 	_, _, body := m.Get("/v1/znodes/app/config/bundle")
 	z, err := gzip.NewReader(strings.NewReader(body))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("decompressing the saved data %q failed: %v, want gzip data", body, err)
 	}
 	if inside, err := io.ReadAll(z); err != nil || string(inside) != "{\"compressed\": \"still\"}\n" {
 		t.Errorf("the saved data decompresses to %q (error %v), want the edited text", inside, err)

@@ -74,7 +74,7 @@ func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {
 		s.awaitJob()
 	}
 	if positions := Eval[[]int](p, "[...positions]"); len(positions) != 1 {
-		t.Errorf("the last row was at the positions %v, want one", positions)
+		t.Errorf("while jobs ran, the top of the last row was at %v px, want a single position", positions)
 	}
 	if widths := Eval[[]int](p, `[...document.querySelector(".children tbody tr").children].map((e) => e.offsetWidth)`); widths[0] > widths[1] {
 		t.Errorf("the names have %d px, and the values only %d px, want at least as much", widths[0], widths[1])

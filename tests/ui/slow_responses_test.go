@@ -123,7 +123,7 @@ func TestAChangedZnodeIsMarkedAsStaleUntilItIsRead(t *testing.T) {
 	<-arrived
 	awaitZxid(p, "2")
 	if after := Eval[int](p, height); after != before {
-		t.Errorf("the warning changed the pane's height from %d to %d, which moves scrolled content under the pointer", before, after)
+		t.Errorf("the warning changed the pane's height from %d to %d px, want no change, because that moves scrolled content", before, after)
 	}
 	if shown := Eval[string](p, "document.body.innerText"); !strings.Contains(shown, "this may be out of date.") {
 		t.Errorf("during the read, the page shows %q, want a warning that it is out of date", shown)
