@@ -111,7 +111,7 @@ func TestAllMembersShowEachElectionOnceAndAtItsTime(t *testing.T) {
 		for member := range c.Len() {
 			entries := c.collectors[member].Load().Timeline(c.t.Context(), true).Entries
 			if len(entries) != 2 || entries[0].Member != c.Name(second) || entries[1].Member != c.Name(first) {
-				t.Fatalf("member %d has the timeline %+v, want the elections of %d and %d", member, entries, second, first)
+				t.Fatalf("member %d has the timeline %+v, want the elections of %s and %s", member, entries, c.Name(second), c.Name(first))
 			}
 			if late := entries[0].Time.Sub(crashed); late < 0 || late > 10*time.Second {
 				t.Errorf("member %d dates the election %v after the crash, want 0 to 10s", member, late)
@@ -140,7 +140,7 @@ func TestMembershipChangesAppearOnceAlthoughTheyAreReplayed(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		got := c.summaries(leader, wire.TimelineMembership)
 		if len(got) < 3 || got[0] != name+" was removed from the cluster" || got[1] != name+" became a voter" || got[len(got)-1] != name+" became an observer" {
-			t.Errorf("the changes are %q, want a demotion, a promotion and a removal", got)
+			t.Errorf("the changes are %q, want the removal, promotion and demotion of %s, the newest first", got, name)
 		}
 		if replayed := c.summaries(absent, wire.TimelineMembership); !slices.Equal(replayed, got) || len(slices.Compact(slices.Clone(got))) != len(got) {
 			t.Errorf("the member that restarted has %q, and the leader %q; want the same entries without duplicates", replayed, got)

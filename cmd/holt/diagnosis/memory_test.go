@@ -143,7 +143,8 @@ func TestSamplesAndFormerMembersAreForgottenAfterFifteenMinutes(t *testing.T) {
 		}
 		got := a.series([]string{"a"}).Members[0].HTTP.Requests
 		if len(got) != keptSamples || *got[0] != keptSamples+1 || *got[keptSamples-1] != 2*keptSamples {
-			t.Errorf("there are %d samples, from %v to %v; want the newest %d", len(got), *got[0], *got[len(got)-1], keptSamples)
+			t.Errorf("there are %d samples, from %v to %v; want the newest %d, from %d to %d",
+				len(got), *got[0], *got[len(got)-1], keptSamples, keptSamples+1, 2*keptSamples)
 		}
 	})
 }

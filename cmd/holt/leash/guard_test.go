@@ -74,7 +74,7 @@ func TestEndedBySignalAcceptsAnOldStopSignalForAService(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, err := parseSettings(settings{id: "ID", service: true}.String())
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("parsing the settings of a service failed: %v, want it to succeed", err)
 			}
 			g := guardian{settings: s}
 			g.noteSignal(sig)

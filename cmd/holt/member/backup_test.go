@@ -30,7 +30,8 @@ func TestAnUnusableBackupLocationIsAConfigurationError(t *testing.T) {
 		m := &member{cfg: Config{BackupDir: location, BackupEvery: time.Hour, BackupKeep: 1}, metrics: metrics}
 		err = m.openBackups()
 		if KindOf(err) != Misconfigured || !strings.Contains(err.Error(), "HOLT_BACKUP_DIR") || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("with %s, openBackups() = %v; want a configuration error that names HOLT_BACKUP_DIR and no secret", location, err)
+			t.Errorf("with %s, openBackups() = %v of kind %d; want a configuration error (kind %d) that names HOLT_BACKUP_DIR and no secret",
+				location, err, KindOf(err), Misconfigured)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func TestAFirstStartThatCannotListenLeavesNoDataDirectory(t *testing.T) {
 		cfg.HTTPAddr, cfg.RaftAddr = "127.0.0.1:0", "127.0.0.1:0"
 		set(&cfg)
 		if _, err := open(cfg, testProcess(), newMemberLog(cfg, io.Discard)); KindOf(err) != Transient || !strings.Contains(err.Error(), variable) {
-			t.Errorf("open() = %v, want a transient error that names %s", err, variable)
+			t.Errorf("open() = %v of kind %d, want a transient error (kind %d) that names %s", err, KindOf(err), Transient, variable)
 		}
 		if _, err := os.Stat(cfg.DataDir); !os.IsNotExist(err) {
 			t.Errorf("%s: Stat(data directory) = %v, want it not to exist after a failed first start", variable, err)
@@ -93,7 +93,7 @@ func TestAFlagOverridesItsVariableEvenWithAZeroValue(t *testing.T) {
 		return flag == "require-precondition" || flag == "disk-reserve"
 	})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("with two flags that have zero values, Load() = %v, want nil", err)
 	}
 	if cfg.RequirePrecondition != preconditionOptional || cfg.DiskReserve != 0 || cfg.MaxRequests != 7 || cfg.LogLevel != "info" {
 		t.Errorf("Load() = %+v, want the zero values of both flags, MaxRequests 7 and the log level info", cfg)

@@ -28,7 +28,8 @@ func TestStartErrorsAreClassifiedAsTransientOrPermanent(t *testing.T) {
 		{&guard.StoreError{Err: syscall.EAGAIN}, Unusable},
 	} {
 		if got := KindOf(startError(c.err)); got != c.kind {
-			t.Errorf("KindOf(startError(%v)) = %d, want %d", c.err, got, c.kind)
+			t.Errorf("KindOf(startError(%v)) = %d, want %d (Other is %d, Misconfigured %d, Transient %d and Unusable %d)",
+				c.err, got, c.kind, Other, Misconfigured, Transient, Unusable)
 		}
 	}
 }

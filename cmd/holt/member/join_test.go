@@ -22,7 +22,8 @@ func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
 	}
 	if _, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{local, remote}}, true); err == nil || KindOf(err) != Misconfigured ||
 		!strings.Contains(err.Error(), "HOLT_PEER_SECRET") || !strings.Contains(err.Error(), "n2") {
-		t.Errorf("with a remote member and no secret, joinFrom() = %v, want a configuration error that names HOLT_PEER_SECRET and n2", err)
+		t.Errorf("with a remote member and no secret, joinFrom() = %v of kind %d, want a configuration error (kind %d) that names HOLT_PEER_SECRET and n2",
+			err, KindOf(err), Misconfigured)
 	}
 	if _, err := joinFrom(&wire.Cluster{Name: "n1", Members: []wire.Member{local}}, false); err == nil || !strings.Contains(err.Error(), "HOLT_JOIN") {
 		t.Errorf("without a cluster ID, joinFrom() = %v, want an error that names HOLT_JOIN", err)

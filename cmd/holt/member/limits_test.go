@@ -44,14 +44,16 @@ func TestResourceDemandGrowsWithTheTree(t *testing.T) {
 	cfg := defaults()
 	empty, full := cfg.demand(1, 0), cfg.demand(1_000_000, 256_000_000)
 	if empty.files != full.files || empty.files < uint64(cfg.MaxStreams+cfg.MaxRequests) {
-		t.Errorf("an empty tree needs %d files and a full one %d, want equal numbers that cover all streams and requests", empty.files, full.files)
+		t.Errorf("an empty tree needs %d files and a full one %d, want equal numbers that cover all %d streams and requests",
+			empty.files, full.files, cfg.MaxStreams+cfg.MaxRequests)
 	}
 	// 637 bytes each were measured for such znodes.
 	if grown := full.memory - empty.memory; grown < 637_000_000 || grown > 3*637_000_000 {
 		t.Errorf("a million znodes add %d bytes to the memory demand, want 1 to 3 times the measured 637 MB", grown)
 	}
 	if full.disk <= empty.disk || empty.disk < cfg.DiskReserve+uint64(cfg.SnapshotBytes) {
-		t.Errorf("an empty tree needs %d bytes of disk and a full one %d, want at least the reserve plus SnapshotBytes, and more when full", empty.disk, full.disk)
+		t.Errorf("an empty tree needs %d bytes of disk and a full one %d, want at least %d (the reserve plus SnapshotBytes), and more when full",
+			empty.disk, full.disk, cfg.DiskReserve+uint64(cfg.SnapshotBytes))
 	}
 }
 

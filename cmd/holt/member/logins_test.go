@@ -18,7 +18,7 @@ func TestTheMemberLoginIsDerivedFromThePeerSecret(t *testing.T) {
 	}
 	for text, same := range map[secret]bool{peerSecret + "\r\n": true, "\ufeff" + peerSecret: true, peerSecret + "0": false} {
 		if _, other := text.memberLogin(); (other == password) != same {
-			t.Errorf("the secret %q gives the password %s, want the same as for the clean secret: %t", string(text), other, same)
+			t.Errorf("the secret %q gives the password %s, and the clean secret %s; want them to be equal: %t", string(text), other, password, same)
 		}
 	}
 	if user, password := secret("").memberLogin(); user != "" || password != "" {
@@ -51,7 +51,7 @@ func TestSASLSettingsAreReadFromTheEnvironment(t *testing.T) {
 	}
 	cfg, err := Load(Config{}, func(string) bool { return false })
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("with the SASL variables, Load() = %v, want nil", err)
 	}
 	got, err := cfg.saslConfig()
 	if err != nil || !slices.Equal(got.Superusers, []string{"admin", "hdfs/nn1@A.COM"}) || !got.Names.RemoveHost || got.Names.RemoveRealm {

@@ -20,7 +20,7 @@ func TestMetricsCountReapedZnodesByMode(t *testing.T) {
 		m.handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		for _, line := range lines {
 			if !strings.Contains(w.Body.String(), "\n"+line+"\n") {
-				t.Errorf("/metrics lacks the line %s", line)
+				t.Errorf("/metrics lacks the line %s:\n%s", line, w.Body)
 			}
 		}
 	}

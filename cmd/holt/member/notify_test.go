@@ -68,7 +68,7 @@ func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 		}
 		for count("WATCHDOG=1") < 2 || count("READY=1") < 1 || !slices.Contains(all, "STATUS=leads") {
 			if all = append(all, nextNotification(t, m)); count("WATCHDOG=1") > 200 {
-				t.Fatalf("the member never reported that it is ready and the leader: %q", all)
+				t.Fatalf("with the socket %s, the notifications are %q, want READY=1 and STATUS=leads among them", name, all)
 			}
 		}
 		s.Signal(syscall.SIGTERM)
@@ -76,7 +76,7 @@ func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 			all = append(all, nextNotification(t, m))
 		}
 		if code, _ := s.Exit(); code != 0 || count("READY=1") != 1 {
-			t.Errorf("exit status %d after the notifications %q, want 0 and exactly one READY=1", code, all)
+			t.Errorf("with the socket %s: exit status %d after the notifications %q, want 0 and exactly one READY=1", name, code, all)
 		}
 	}
 }

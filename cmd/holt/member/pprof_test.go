@@ -30,12 +30,12 @@ func TestProfilesAreOptInAndRequireALocalHostHeader(t *testing.T) {
 		}
 		res, err := http.DefaultClient.Do(req)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("requesting a profile with the Host %q failed: %v, want a response", host, err)
 		}
 		defer res.Body.Close()
 		b, err := io.ReadAll(res.Body)
 		if err != nil || res.StatusCode == http.StatusOK && !bytes.Contains(b, []byte("goroutine profile")) {
-			t.Errorf("got the response %.100q, %v; want a goroutine profile", b, err)
+			t.Errorf("with the Host %q, the response is %.100q, %v; want a goroutine profile", host, b, err)
 		}
 		return res.StatusCode
 	}

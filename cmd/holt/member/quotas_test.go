@@ -67,7 +67,7 @@ func TestTheMetricsOfQuotasAreBounded(t *testing.T) {
 	registry.MustRegister(quotas)
 	families, err := registry.Gather()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("gathering the quota metrics failed: %v, want valid and distinct series", err)
 	}
 	limits, usage := families[0].GetMetric(), families[1].GetMetric()
 	if len(limits) != maxQuotasInMetrics || len(usage) != 2*maxQuotasInMetrics {

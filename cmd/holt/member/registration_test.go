@@ -135,7 +135,7 @@ func TestAMovedMemberRegistersItsNewAddressAndKeepsItsRole(t *testing.T) {
 		i.run(t.Context())
 		want := httpapi.Member{ID: "n2", RaftAddr: "new:7071", URL: "http://n2:7070", Voter: voter, Observer: !voter}
 		if st := s.Node.Status(); !slices.Contains(st.Members, want) {
-			t.Errorf("the members are %+v, want %+v", st.Members, want)
+			t.Errorf("the members are %+v, want them to include %+v", st.Members, want)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func TestReplacementChangesOnlyADeadMember(t *testing.T) {
 				defer cancel()
 				err := r.run(ctx)
 				if (err == nil) != (tt.failure == "") || err != nil && !strings.Contains(err.Error(), tt.failure) {
-					t.Errorf("got the error %v, want %q", err, tt.failure)
+					t.Errorf("run() = %v, want an error with %q, or nil if that is empty", err, tt.failure)
 				}
 				if got := strings.Join(changes, ", "); got != tt.changes {
 					t.Errorf("got the changes %q, want %q", got, tt.changes)
@@ -105,7 +105,7 @@ func TestAReplacementYieldsToAnotherOne(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				if err := r.run(ctx); (err == nil) != (tt.failure == "") || err != nil && !strings.Contains(err.Error(), tt.failure) {
-					t.Errorf("got the error %v, want %q", err, tt.failure)
+					t.Errorf("run() = %v, want an error with %q, or nil if that is empty", err, tt.failure)
 				}
 				if got := strings.Join(changes, ", "); got != tt.changes {
 					t.Errorf("got the changes %q, want %q", got, tt.changes)

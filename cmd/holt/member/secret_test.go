@@ -25,11 +25,12 @@ func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
 		for _, c := range []Config{{PeerSecret: secret(text)}, {PeerSecretFile: path}} {
 			c, err := c.withSecret()
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("with the secret %q, withSecret() = %v, want nil", text, err)
 			}
 			current, former := secretForms(string(c.PeerSecret))
 			if string(current) != clean || (former == nil) != (string(c.PeerSecret) == clean) {
-				t.Errorf("the secret %q has the forms %q and %q, want the clean secret, and a former form only if it was normalized", text, current, former)
+				t.Errorf("the secret %q (file: %q) has the forms %q and %q, want %q, and a former form only if it was normalized",
+					text, c.PeerSecretFile, current, former, clean)
 			}
 		}
 	}

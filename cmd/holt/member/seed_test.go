@@ -22,7 +22,7 @@ func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	var log strings.Builder
 	seed, err := c.readSeed(slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("readSeed() = %v, want nil", err)
 	}
 	counter := 0
 	for n := range seed.Tree.All() {
@@ -59,7 +59,7 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 		var log strings.Builder
 		seed, err := c.readSeed(slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("with %q and %q, readSeed() = %v, want nil", tc.values, tc.slashes, err)
 		}
 		if n := seed.Tree.Get(znode.MustPath(tc.path)); n == nil || n.Type() != tc.want {
 			t.Errorf("with %q and %q, the seed has %s = %+v, want a znode of the type %q", tc.values, tc.slashes, tc.path, n, tc.want)
@@ -99,7 +99,7 @@ func TestReadSeedBuildsATreeOrReportsAnError(t *testing.T) {
 		seed, err := c.readSeed(slog.New(slog.DiscardHandler))
 		switch err = c.seedError(err); {
 		case err != nil && (tc.wantErr == "" || !strings.Contains(err.Error(), tc.wantErr)):
-			t.Errorf("%s: the error is %q, want %q", tc.name, err, tc.wantErr)
+			t.Errorf("%s: the error is %q, want one with %q, or none if that is empty", tc.name, err, tc.wantErr)
 		case err == nil && seed.Tree.Len() != tc.znodes:
 			t.Errorf("%s: readSeed() succeeded with %d znodes, want %d znodes and the error %q", tc.name, seed.Tree.Len(), tc.znodes, tc.wantErr)
 		}

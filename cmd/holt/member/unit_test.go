@@ -33,7 +33,7 @@ func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 	seconds := func(key string) time.Duration {
 		n, err := strconv.Atoi(value(key))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("parsing %s failed: %v, want a number of seconds", key, err)
 		}
 		return time.Duration(n) * time.Second
 	}
@@ -51,12 +51,13 @@ func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 		"User": "holt", "LogsDirectory": "holt", "ReadWritePaths": "-/var/backups/holt", "LoadCredential": "users:/etc/holt/users", "SetCredential": `users:\n`,
 	} {
 		if got := value(key); got != want {
-			t.Errorf("%s=%s, want %s", key, got, want)
+			t.Errorf("the unit has %s=%s, want %s", key, got, want)
 		}
 	}
 	starts, err := strconv.Atoi(value("StartLimitBurst"))
 	if tried := time.Duration(starts) * seconds("RestartSec"); err != nil || tried < 10*time.Minute || seconds("StartLimitIntervalSec") < tried {
-		t.Errorf("the unit retries a failed start for %v (%v), want at least 10 minutes and at most StartLimitIntervalSec", tried, err)
+		t.Errorf("the unit retries a failed start for %v (%v), want at least 10 minutes and at most the %v of StartLimitIntervalSec",
+			tried, err, seconds("StartLimitIntervalSec"))
 	}
 	files, err := strconv.ParseUint(value("LimitNOFILE"), 10, 64)
 	if err != nil || files < defaults().demand(0, 0).files {
@@ -73,10 +74,10 @@ func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("systemd-analyze", "verify", path).CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
+		t.Errorf("systemd-analyze verify returned %v, want success and no output:\n%s", err, out)
 	}
 	// The threshold is an exposure level of 1.5 out of 10.
 	if out, err := exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=15", "--no-pager", path).CombinedOutput(); err != nil {
-		t.Errorf("systemd-analyze security: %v\n%s", err, out)
+		t.Errorf("systemd-analyze security returned %v, want an exposure level of at most 1.5:\n%s", err, out)
 	}
 }

@@ -30,7 +30,7 @@ func typed(t *testing.T, text, history string, candidates ...string) (lines []st
 			return lines, out.String()
 		}
 		if err != nil && err != term.ErrPasteIndicator {
-			t.Fatal(err)
+			t.Fatalf("after typing %q, ReadLine() = %v, want a line or io.EOF", text, err)
 		}
 		lines = append(lines, line)
 	}

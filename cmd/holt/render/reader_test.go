@@ -245,7 +245,7 @@ func TestAResultContainsNoDataFromEarlierRequests(t *testing.T) {
 	})
 	result, err := mustParse(t, `{{(document "/doc").n}} {{get "/a"}} {{get "/b"}}`).Render(t.Context(), c, client.Local)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("while the znodes change, Render() = %v, want nil", err)
 	}
 	if want := fmt.Sprintf("%d %[1]d %[1]d", result.Zxid); string(result.Text) != want {
 		t.Errorf("Render() = %q, want %q", result.Text, want)

@@ -49,7 +49,7 @@ func mustParse(t *testing.T, source string) *Template {
 	t.Helper()
 	tmpl, err := Parse("t", strings.NewReader(source))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Parse(%.200q) = %v, want nil", source, err)
 	}
 	return tmpl
 }
@@ -152,7 +152,7 @@ func TestRenderSeesOneZxid(t *testing.T) {
 	})
 	result, err := mustParse(t, `{{get "/a"}} {{get "/b"}} {{range ls "/dir"}}{{.Data}}{{end}}`).Render(t.Context(), c, client.Local)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("while the znodes change, Render() = %v, want nil", err)
 	}
 	if want := fmt.Sprintf("%d %[1]d %[1]d", result.Zxid); string(result.Text) != want {
 		t.Errorf("rendered %q, want %q", result.Text, want)

@@ -88,6 +88,6 @@ func TestDecideReturnsErrNotMemberForAPodThatTheClusterDoesNotList(t *testing.T)
 func TestDataOnAVoterBeyondTheReplicasPreventsABootstrap(t *testing.T) {
 	states := map[string]int{"holt-1": isEmpty, "holt-2": isEmpty, "holt-4": hasNoLeader}
 	if cl, err := decide(t, "holt-0", replicas(3, 0), states, true); err == nil {
-		t.Errorf("Decide() = %v, nil, want an error", cl)
+		t.Errorf("with data on holt-4, Decide() = %v, nil, want an error", cl)
 	}
 }

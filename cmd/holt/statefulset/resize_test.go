@@ -124,7 +124,7 @@ func TestResizeTakesTheExpectedMembershipSteps(t *testing.T) {
 func TestAddedPodsGetTheirOwnAddressesAndRoles(t *testing.T) {
 	c := newModel(replicas(1, 0), "holt-0")
 	if _, err := c.resize(t, replicas(2, 1), func() {}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("growing to two voters and an observer failed: %v, want it to succeed", err)
 	}
 	observer := member("holt-observer-0")
 	observer.Observer = true
@@ -172,7 +172,8 @@ func TestShrinkingKeepsAHealthyQuorumAndALeader(t *testing.T) {
 					})
 					refused := errors.As(err, new(*UnsafeError)) && faulty != 0
 					if !refused && (err != nil || len(c.Members) != size) {
-						t.Fatalf("shrinking to %d with %v faulty: %v, %v; want that size, or an UnsafeError because of a faulty member", size, isFaulty, steps, err)
+						t.Fatalf("shrinking to %d with the leader holt-%d and %v faulty returned %q, %v and left %+v; want that size, or an UnsafeError because of a faulty member",
+							size, leader, isFaulty, steps, err, c.Members)
 					}
 				}
 			}

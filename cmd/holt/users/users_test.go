@@ -29,7 +29,7 @@ func TestSetAddsAUserAndKeepsTheOtherLines(t *testing.T) {
 	}
 	l, err := Open(path, slog.New(slog.DiscardHandler))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("after Set, Open() = %v, want nil", err)
 	}
 	bob := l.Hash("bob")
 	if l.Hash("ann") == "" || l.Hash("cid") != "" || !l.Fits(bob, "secret") || l.Fits(bob, "Secret") || l.Fits("", "nobody") || l.Fits(bob, strings.Repeat("x", 100)) {

@@ -45,11 +45,11 @@ func (m *readResult) data(t testing.TB, path string) string {
 	l, ok := m.lines[path]
 	switch {
 	case !ok:
-		t.Fatalf("there is no line for %s", path)
+		t.Fatalf("the output of Read has no line for %s", path)
 	case l.Encoding == "base64":
 		b, err := base64.StdEncoding.DecodeString(l.Data)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("decoding the data of %s failed: %v, want valid base64", path, err)
 		}
 		return string(b)
 	case l.Encoding != "utf8":
@@ -108,7 +108,7 @@ func tryReadAll(t testing.TB, source string, opt Options) (*readResult, error) {
 		t.Fatalf("the lines are out of order: %q", m.order)
 	}
 	if int(report.Znodes) != len(m.order) || len(m.lines) != len(m.order) || int(report.Bytes) != bytesOfData {
-		t.Fatalf("the report says %d znodes and %d bytes; there are %d lines of %d paths with %d bytes", report.Znodes, report.Bytes,
+		t.Fatalf("the report says %d znodes and %d bytes, want them to match the %d lines of %d paths with %d bytes", report.Znodes, report.Bytes,
 			len(m.order), len(m.lines), bytesOfData)
 	}
 	return m, nil
@@ -438,7 +438,7 @@ func TestReadWarnsIfALiveTreeChangesDuringTheWalk(t *testing.T) {
 	}
 	report, err := Read(t.Context(), server.Addr, w, Options{})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("while the tree changes, Read() = %v, want nil", err)
 	}
 	if m := (&readResult{report: report}); !changed || !m.hasNote("WARNING") {
 		t.Errorf("the notes are %q (tree changed: %t), want a change and a warning about it", report.Notes, changed)

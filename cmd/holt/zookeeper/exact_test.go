@@ -51,7 +51,7 @@ func readExact(t *testing.T, paths ...string) (*znode.State, string, error) {
 		state, err = znode.DecodeState(&encoded)
 	}
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("encoding and decoding the state from %q failed: %v, want it to succeed", paths, err)
 	}
 	var findings strings.Builder
 	for _, f := range report.Findings {
@@ -92,7 +92,7 @@ func TestReadExactUsesTheNewestServer(t *testing.T) {
 			t.Errorf("%s: %d ephemerals of %+v, want %d and a timeout of 9000 ms", name, got, state.Sessions.Get(1), tt.ephemerals)
 		}
 		if strings.Contains(findings, "warning") != (tt.warning != "") || !strings.Contains(findings, tt.warning) {
-			t.Errorf("%s: the findings are\n%swant the warning %q", name, findings, tt.warning)
+			t.Errorf("%s: the findings are\n%swant the warning %q, or none if that is empty", name, findings, tt.warning)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
 	put(t, dir, "log.1", logOf(txns...))
 	state, findings, err := readExact(t, dir)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("with problematic znodes, ReadExact() = %v, want findings and no error", err)
 	}
 	wantLines(t, findings, `blocker: holt cannot store 2 znodes`, `"/holt" (`, `"/zookeeper/custom" (`,
 		`blocker: holt cannot represent some ACL entries of 100 znodes`, `"/p02" (plugin:ann:cdrwa) and 97 more`,
@@ -190,7 +190,7 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 	}
 	_, findings, err := readExact(t, config)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("with a zoo.cfg, ReadExact() = %v, want findings and no error", err)
 	}
 	wantLines(t, findings, "only one server", "HOLT_ZOOKEEPER_ADDR=0.0.0.0:2181", "MIN=4s", "MAX=40s", "HOLT_ZOOKEEPER_WORDS=ruok,mntr\n",
 		"ssl.keyStore.password: set HOLT_TLS_CERT", "warning: localSessionsEnabled", "does not answer nope", "is not a number", "setting: invented: holt has no equivalent")
@@ -272,7 +272,7 @@ func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
 		dir := serverDir(t, 1)
 		_, findings, err := readExact(t, put(t, dir, "zoo.cfg", setting+"\ndataDir="+filepath.ToSlash(dir)))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("with %s, ReadExact() = %v, want nil", setting, err)
 		}
 		wantLines(t, findings, want)
 	}
@@ -289,7 +289,7 @@ func TestPreflightReportsAnExceededHardQuota(t *testing.T) {
 	config := put(t, dir, "zoo.cfg", "enforceQuota=false\ndataDir="+filepath.ToSlash(dir)+"/missing")
 	_, report, err := ReadExact(t.Context(), []Source{{Path: dir}, {Path: config}}, ExactOptions{Rehearsal: true})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("in a rehearsal, ReadExact() = %v, want findings and no error", err)
 	}
 	wantLines(t, fmt.Sprint(report.Findings), "holt enforces the hard limits of 1 quota", "is exceeded", `"/q" (2 znodes, 100 bytes)`)
 }
@@ -301,7 +301,7 @@ func TestPreflightReportsSessionTimeoutsAboveTheLimitOfTheZooKeeperPort(t *testi
 		p := Preflight{Sessions: 1, ShortestTimeoutMs: 60_000, LongestTimeoutMs: 60_000}
 		p.CheckPort(&wire.Limits{SessionTimeoutMaxMs: 3_600_000, ZooKeeperSessionTimeoutMaxMs: portLimit})
 		if len(p.Findings) != warnings {
-			t.Errorf("with a limit of %d ms, the findings are %v; want %d", portLimit, p.Findings, warnings)
+			t.Errorf("with a limit of %d ms, the findings are %v; want %d of them", portLimit, p.Findings, warnings)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func exportOf(t *testing.T, passwords Passwords, ops ...znode.Op) *Export {
 	}
 	e, err := NewExport(m.State(), ExportOptions{Now: exportTime, Passwords: passwords})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("NewExport() = %v, want nil", err)
 	}
 	return e
 }
@@ -46,7 +46,7 @@ func readExport(t *testing.T, e *Export) *tree {
 	t.Helper()
 	dir := t.TempDir()
 	if err := e.Write(t.Context(), dir, io.Discard); err != nil {
-		t.Fatal(err)
+		t.Fatalf("writing the export failed: %v, want it to succeed", err)
 	}
 	snapshots, err := listFiles(dir, snapshotName())
 	if err != nil || len(snapshots) != 1 || snapshots[0].zxid != e.Report.ZooKeeperZxid {
@@ -54,7 +54,7 @@ func readExport(t *testing.T, e *Export) *tree {
 	}
 	read, err := readSnapshotFile(t.Context(), snapshots[0].path)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading the exported snapshot failed: %v, want it to be valid", err)
 	}
 	return read
 }
@@ -157,7 +157,7 @@ func TestExportSelectsTheQuotasThatZooKeeperSupports(t *testing.T) {
 		}
 	}
 	if r := e.Report; r.Quotas.Count != 5 || !r.Lossy() || len(r.Properties) != 0 {
-		t.Errorf("the report is %+v, want 5 dropped quotas and no property", r)
+		t.Errorf("the report is %+v and Lossy() = %t, want 5 dropped quotas, no property and true", r, r.Lossy())
 	}
 }
 
@@ -168,10 +168,10 @@ func TestExportReportsACounterThatZooKeeperCannotContinue(t *testing.T) {
 		createEmpty("/beyond"), znode.RaiseOp(znode.MustPath("/beyond"), 1<<32+5))
 	read := readExport(t, e)
 	if fits, beyond := read.find("/fits").created, read.find("/beyond").created; fits != math.MaxInt32-1 || beyond != math.MaxInt32 {
-		t.Errorf("the counters are %d and %d, want MaxInt32-1 and MaxInt32", fits, beyond)
+		t.Errorf("the counters are %d and %d, want %d and %d", fits, beyond, math.MaxInt32-1, math.MaxInt32)
 	}
 	if r := e.Report; r.Counters.Count != 1 || !strings.HasPrefix(r.Counters.First[0], "/beyond: ") || !r.Lossy() {
-		t.Errorf("the report is %+v, want /beyond as a loss", r)
+		t.Errorf("the report is %+v and Lossy() = %t, want only the counter of /beyond and true", r, r.Lossy())
 	}
 }
 
@@ -182,7 +182,7 @@ func TestExportOfAnOldBackupExceedsTheZxidsIssuedSince(t *testing.T) {
 		s := exportOf(t, nil, createEmpty("/a")).state.Lift(zxid)
 		e, err := NewExport(s, ExportOptions{Now: exportTime.Add(24 * time.Hour)})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("at zxid %#x, NewExport() = %v, want nil", zxid, err)
 		}
 		issued := uint64(zxid) + 24*3600*1e6 // a million transactions per second
 		if got := e.Report.ZooKeeperZxid; got <= issued || got > math.MaxInt64 || uint32(got) != 0 {

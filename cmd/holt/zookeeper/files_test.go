@@ -160,7 +160,7 @@ func TestACLsAreImported(t *testing.T) {
 		put(t, dir, "log.6", logOf(supported, set(7, "/c", ids...)))
 		var refused *ACLError
 		if _, err := tryReadAll(t, dir, Options{}); !errors.As(err, &refused) || refused.Path != "/c" || refused.Count != 1 {
-			t.Errorf("with an unsupported entry, Read() = %v, want an ACLError for /c", err)
+			t.Errorf("with the ACL %v, Read() = %v, want an ACLError for only /c", ids, err)
 		}
 		want["/c"] = narrowed
 		if m := readAll(t, dir, Options{NarrowACLs: true}); !maps.Equal(m.acls, want) || m.report.ACLsNarrowed != 1 || !m.report.LeftOut() {
@@ -226,7 +226,8 @@ func TestAPartialTransactionAtTheEndOfALogIsIgnored(t *testing.T) {
 			put(t, dir, "log.6", complete[:end]+filled)
 			m := readAll(t, dir, Options{})
 			if got := m.outline(); !slices.Equal(got, []string{"/=/1", "/a=/0"}) || m.report.Zxid != 6 {
-				t.Fatalf("cut at %d: the tree is %q at %d, want only / and /a at zxid 6", end, got, m.report.Zxid)
+				t.Fatalf("with the log cut at byte %d and followed by %d zeros, the tree is %q at zxid %d, want only / and /a at zxid 6",
+					end, len(filled), got, m.report.Zxid)
 			}
 		}
 	}
@@ -319,7 +320,8 @@ func TestUnsupportedZnodesAreSkippedWithTheirSubtrees(t *testing.T) {
 	}
 	m := readAll(t, source, Options{})
 	if len(m.order) != 2+znode.MaxPathDepth || len(m.lines["/fits"].Data) != znode.DefaultDataBytes || m.order[len(m.order)-2] != deep {
-		t.Errorf("got %d lines that end with %q, want the root, the chain of /d up to the depth limit, and /fits", len(m.order), m.order[len(m.order)-2:])
+		t.Errorf("got %d lines that end with %q, and %d bytes in /fits; want the root, a chain of %d times /d, and /fits with %d bytes",
+			len(m.order), m.order[max(len(m.order)-2, 0):], len(m.lines["/fits"].Data), znode.MaxPathDepth, znode.DefaultDataBytes)
 	}
 	if m.report.SkippedRoots != 4 || len(m.report.Skipped) != 4 || !m.hasNote("quota on /fits") {
 		t.Errorf("the report is %+v, want 4 skipped subtrees and a note on the quota of /fits", m.report)
@@ -367,7 +369,7 @@ func TestKindOfDecodesTheEphemeralOwnerField(t *testing.T) {
 	for _, tt := range tests {
 		k, ms := kindOf(int64(tt.owner), func(id int64) bool { return id == known })
 		if k != tt.kind || ms != tt.ttl {
-			t.Errorf("%#x is %v of %d ms, want %v of %d", tt.owner, k, ms, tt.kind, tt.ttl)
+			t.Errorf("kindOf(%#x) = %v with a TTL of %d ms, want %v with %d ms", tt.owner, k, ms, tt.kind, tt.ttl)
 		}
 	}
 }
@@ -458,6 +460,6 @@ func TestUsersZnodesInTheSystemTreeAreReported(t *testing.T) {
 	want := `"/zookeeper/app" "/zookeeper/config/mine" "/zookeeper/quota/note"`
 	r := readAll(t, dir, Options{}).report
 	if got := strings.ReplaceAll(strings.Join(r.Skipped, " "), ": holt reserves /zookeeper", ""); got != want || !r.LeftOut() {
-		t.Errorf("the import skips %s, want %s", got, want)
+		t.Errorf("the import skips %s and LeftOut() = %t, want %s and true", got, r.LeftOut(), want)
 	}
 }

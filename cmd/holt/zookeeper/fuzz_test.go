@@ -27,7 +27,7 @@ func FuzzSnapshot(f *testing.F) {
 			}
 			writeOut(t, tree)
 			if err := tree.applyRecord([]byte(txnOf(7, 1, txnCloseSession, ""))); err != nil {
-				t.Fatal(err)
+				t.Fatalf("closing a session in an accepted snapshot failed: %v, want it to succeed", err)
 			}
 			writeOut(t, tree)
 		}
@@ -77,10 +77,10 @@ func FuzzLog(f *testing.F) {
 func writeOut(t *testing.T, tree *tree) {
 	m := newConverter(io.Discard, "/", Options{})
 	if err := tree.walk(t.Context(), m.write); err != nil {
-		t.Fatal(err)
+		t.Fatalf("converting an accepted tree failed: %v, want it to succeed", err)
 	}
 	tree.quotas()
 	if _, err := m.finish(tree.zxid, nil); err != nil {
-		t.Fatal(err)
+		t.Fatalf("finishing the conversion of an accepted tree failed: %v, want it to succeed", err)
 	}
 }

@@ -94,13 +94,14 @@ func TestWalkPipelinesTreesOfAnyShape(t *testing.T) {
 					return true, nil
 				})
 				if err != nil || !slices.Equal(visited, e.paths) {
-					t.Fatalf("fan-out %v: walk() = %v after %d znodes, want all %d in order", fanOut, err, len(visited), len(e.paths))
+					t.Fatalf("fan-out %v, data %t: walk() = %v after %d znodes (sorted: %t), want all %d in order",
+						fanOut, withData, err, len(visited), slices.IsSorted(visited), len(e.paths))
 				}
 				if trips, limit := int(time.Since(start)/roundTrip), len(e.paths)/12; trips > limit {
 					t.Errorf("fan-out %v, data %t: %d znodes took %d round trips, want at most %d", fanOut, withData, len(e.paths), trips, limit)
 				}
 				if e.maxInFlight > walkWindow {
-					t.Errorf("fan-out %v: %d requests were in flight, want at most %d", fanOut, e.maxInFlight, walkWindow)
+					t.Errorf("fan-out %v, data %t: %d requests were in flight, want at most %d", fanOut, withData, e.maxInFlight, walkWindow)
 				}
 			})
 		}

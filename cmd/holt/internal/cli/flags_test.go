@@ -36,6 +36,6 @@ func TestAWrongAddressNamesTheEndpointsDespiteASuppliedKey(t *testing.T) {
 	_, err = c.Keyed("k").Put(t.Context(), "/a", nil, client.Any())
 	err = AdviseRepeat(err, "k", "repeat with %s")
 	if text := FormatError("set", err); ExitCode(err) != ExitUnknown || !strings.Contains(text, "--endpoints") || !strings.Contains(text, "repeat with k") {
-		t.Errorf("got status %d and %q, want an unknown outcome that names --endpoints and the key", ExitCode(err), text)
+		t.Errorf("got the exit status %d and %q, want %d (unknown outcome) and a text that names --endpoints and the key", ExitCode(err), text, ExitUnknown)
 	}
 }

@@ -35,7 +35,7 @@ func TestAChildInheritsTheLogin(t *testing.T) {
 			}
 			t.Chdir(t.TempDir())
 			if err := connectAsChild(t); err != nil {
-				t.Fatal(err)
+				t.Fatalf("the child's request with the inherited login failed: %v, want it to succeed", err)
 			}
 			requests := s.Requests()
 			if user, password, _ := requests[len(requests)-1].BasicAuth(); user != "bob" || password != "secret" {

@@ -18,14 +18,14 @@ func TestProgressIsPrintedAtIntervalsUntilItEnds(t *testing.T) {
 		p := con.Progress("import", false)
 		for range 15 {
 			if _, err := p.Write(make([]byte, 1<<20)); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Write() = %v, want nil", err)
 			}
 			time.Sleep(progressEvery / 2)
 		}
 		p.End()
 		p.End()
 		if _, err := p.Write([]byte("late")); err != nil {
-			t.Fatal(err)
+			t.Fatalf("after End, Write() = %v, want nil", err)
 		}
 		want := []string{"", "1.0 MiB", "3.0 MiB", "5.0 MiB", "7.0 MiB", "9.0 MiB", "11.0 MiB, 11.0 MiB/s", "13.0 MiB, 10.8 MiB/s", "15.0 MiB, 10.7 MiB/s", ""}
 		if got := strings.Split(strings.ReplaceAll(stderr.String(), "holt import: ", ""), clearLine); strings.Join(got, "|") != strings.Join(want, "|") {

@@ -35,7 +35,7 @@ func TestClusterProblemsDescribesUnhealthyMembers(t *testing.T) {
 	} {
 		r := &wire.ClusterReport{Leader: c.leader, Members: []wire.MemberReport{member("a", func(*wire.MemberReport) {}), member("b", c.change)}}
 		if got := clusterProblems(r); !slices.Equal(got, c.want) {
-			t.Errorf("clusterProblems() = %q, want %q", got, c.want)
+			t.Errorf("with the leader %q and the member %+v, clusterProblems() = %q, want %q", c.leader, r.Members[1], got, c.want)
 		}
 		var out strings.Builder
 		if err := writeStatus(&cli.Console{Out: &out}, r, time.Now()); err != nil || strings.Count(out.String(), "\n") != 4 {

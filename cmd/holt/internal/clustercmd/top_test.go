@@ -21,7 +21,7 @@ func TestTopAddsUpTheMembersReports(t *testing.T) {
 	names, reports := []string{"a", "b", "c"}, []*wire.Clients{a, nil, b, a}
 	var out strings.Builder
 	if err := mergeClients(names, reports, "load").write(&out); err != nil {
-		t.Fatal(err)
+		t.Fatalf("writing the merged reports failed: %v, want it to succeed", err)
 	}
 	want := `CLIENT         ADDRESS   LOAD  POOL     REQUESTS/S  DATA/S  REJECTED/S  IN FLIGHT  CONNECTIONS  STREAMS  SESSIONS  WATCHES
 10.0.0.1       -         90%   streams  3.0         0 B     0.0         0          7            0        7         0

@@ -79,6 +79,6 @@ func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
 	}
 	_, _, err = new(runFlags).acquireLease(t.Context(), c, leaseRequest{acquire: acquire, wait: new(time.Second), retry: true})
 	if err == nil || !strings.Contains(cli.FormatError("lock", err), cause) || cli.ExitCode(err) == cli.ExitUnknown {
-		t.Errorf("acquireLease() = %v, want an error that contains %q and is not an unknown outcome", err, cause)
+		t.Errorf("acquireLease() = %v, want an error that contains %q and whose exit status is not %d (unknown outcome)", err, cause, cli.ExitUnknown)
 	}
 }

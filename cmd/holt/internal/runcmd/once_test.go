@@ -63,12 +63,12 @@ func TestScheduleReportsADifferentZoneOfTheCrontab(t *testing.T) {
 	} {
 		var s schedule
 		if err := s.UnmarshalText([]byte(test.schedule)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("UnmarshalText(%q) = %v, want nil", test.schedule, err)
 		}
 		s.spec.Location = time.UTC // in place of the host's zone
 		err := s.checkZone(test.cronZone, winter)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%q: checkZone(%q) = %v, want the advice %q", test.schedule, test.cronZone, err, test.want)
+			t.Errorf("%q: checkZone(%q) = %v, want the advice %q, or nil if that is empty", test.schedule, test.cronZone, err, test.want)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 	} {
 		d := newWatchedDocument(t, `{"value": 1, "empty": "", "null": null, "mapping": {}}`)
 		if !d.poll() {
-			t.Fatal("the first version was not reported")
+			t.Fatalf("in %q, the first version was not reported", scenario)
 		}
 		for step := range strings.SplitSeq(scenario, ";") {
 			step, want := strings.CutSuffix(step, "!")

@@ -149,7 +149,7 @@ func TestListingThePastLeavesCapacityForOtherListings(t *testing.T) {
 	const listings = 5
 	tree := &distantTree{fanOut: []int{10, client.DefaultPage + 1}}
 	if _, err := tree.list(t, "1", io.Discard); err != nil {
-		t.Fatal(err)
+		t.Fatalf("with --at, Run() = %v, want nil", err)
 	}
 	if want := limits.MaxTreeReads / listings; tree.requests != 11 || tree.maxInFlight > want {
 		t.Errorf("11 parents took %d requests, %d at once; want 11, and at most %d at once", tree.requests, tree.maxInFlight, want)

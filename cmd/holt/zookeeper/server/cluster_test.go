@@ -88,7 +88,7 @@ func withCluster(t *testing.T, s setup, scenario func(*testing.T, *testCluster))
 		}
 		scenario(t, c)
 		if strings.Contains(c.log.String(), "level=ERROR") && !s.logsErrors {
-			t.Error("an error was logged")
+			t.Error("the server logged a line with level=ERROR, want none; its log follows")
 		}
 		if t.Failed() {
 			t.Log(c.log.String())

@@ -48,7 +48,7 @@ func TestMaxSessionTimeoutAppliesOnlyToTheZooKeeperPort(t *testing.T) {
 		want(t, "conf shows the cap", strings.Contains(cluster.word(0, "conf"), "maxSessionTimeout=40000\n"), true)
 
 		_, res, err := cluster.members[0].service.OpenSession(t.Context(), &service.Caller{}, "", "", time.Minute)
-		want(t, "error", err, nil)
+		want(t, "error of opening a session over another protocol", err, nil)
 		want(t, "timeout over another protocol", res.Ops[0].Session.Timeout, time.Minute.Milliseconds())
 	})
 }

@@ -15,8 +15,8 @@ func TestHandlingAPingDoesNotAllocate(t *testing.T) {
 		synctest.Wait()
 		member := cluster.members[0]
 		x := &executor{c: member.server.sessionConns()[0], service: member.service, batch: new(service.Sequence[pendingWrite])}
-		want(t, "error", x.refresh(), nil)
+		want(t, "error of refresh", x.refresh(), nil)
 		ping := frame(1, encode(opPing))
-		want(t, "allocations", testing.AllocsPerRun(100, func() { x.out = x.out[:0]; x.handle(ping, false) }), 0)
+		want(t, "allocations for each ping", testing.AllocsPerRun(100, func() { x.out = x.out[:0]; x.handle(ping, false) }), 0)
 	})
 }

@@ -61,7 +61,7 @@ func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 		want(t, "children", c.ok(opGetChildren, "/", false).names(), "waiter zookeeper")
 		c.wantEvents("NodeDeleted /holder", "NodeChildrenChanged /")
 		holder, _, _ := zooKeeperClients()
-		want(t, "timeout of the expired session", handshake(t, cluster.dial(0), holder).timeout, 0)
+		want(t, "timeout of the holder's session (0 means expired)", handshake(t, cluster.dial(0), holder).timeout, 0)
 	})
 }
 
@@ -79,9 +79,9 @@ func TestAZooKeeperSessionGetsNoResponseBeforeTheImportAndResumesAfterIt(t *test
 		fresh := cluster.connect(0)
 		cluster.importLock(false)
 		want(t, "session", handshake(t, cluster.dial(0), holder).session, holder.session)
-		want(t, "timeout of a session that ZooKeeper had ended", handshake(t, cluster.dial(0), expired).timeout, 0)
+		want(t, "timeout of a session that ZooKeeper had ended (0 means expired)", handshake(t, cluster.dial(0), expired).timeout, 0)
 		fresh.wantClosed(testTimeout)
-		want(t, "timeout of a session from before the import", handshake(t, cluster.dial(0), fresh).timeout, 0)
+		want(t, "timeout of a session from before the import (0 means expired)", handshake(t, cluster.dial(0), fresh).timeout, 0)
 	})
 }
 

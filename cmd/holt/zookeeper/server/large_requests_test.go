@@ -105,7 +105,7 @@ func TestALongMultiWaitsForMemoryWhileShortOnesProceed(t *testing.T) {
 		want(t, "responses while the pool is full", len(long.messages), 0)
 		elsewhere.Close()
 		want(t, "code", long.response().code, codeOK)
-		want(t, "data", short.ok(get("/")).Text(), "long")
+		want(t, "data after the long multi", short.ok(get("/")).Text(), "long")
 		synctest.Wait()
 		want(t, "units held afterwards", table.InUse(limits.MultiOps), 0)
 	})
@@ -173,7 +173,7 @@ func TestLargeWritesAreRejectedBeforeClusterVersion9(t *testing.T) {
 		}
 		// The op that makes this multi fail would be one too many.
 		c.expect(codeBadArguments, multi(opMulti, append(slices.Repeat([]encoded{set("/", "")}, 1024), del("invalid"))...))
-		want(t, "proposals", member.proposals.Load(), proposals)
+		want(t, "proposals after the rejected writes", member.proposals.Load(), proposals)
 		cluster.wantLogged("cluster version 9")
 
 		c.send(set("/", "a"), get(long), set("/", "b"))

@@ -133,7 +133,7 @@ func TestThePortEnforcesAdmissionLimits(t *testing.T) {
 		cluster.connectOver(cluster.dialFrom("192.0.2.2", 0)).ok(set("/", "from a light client"))
 		want(t, "responses while the pool is full", len(hog.messages), 0)
 		if silence := time.Since(time.Unix(0, hog.lastHeard.Load())); silence > testTimeout/3 {
-			t.Errorf("the throttled client has heard nothing for %v, want at most a third of its timeout", silence)
+			t.Errorf("the throttled client has heard nothing for %v, want at most %v", silence, testTimeout/3)
 		}
 		elsewhere.Close()
 		want(t, "data", hog.response().Text(), "from a light client")

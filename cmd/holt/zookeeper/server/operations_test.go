@@ -65,7 +65,7 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 		}{{encode(opCreate, "/a", nil, openACL, 0), -1}, {set("/a", ""), 0}, {encode(opSetData, "/a", nil, -1), -1}} {
 			c.ok(step.request)
 			m := c.ok(get("/a"))
-			want(t, "length of the data", m.Int(), step.length)
+			want(t, "length of the data (-1 is null)", m.Int(), step.length)
 			want(t, "dataLength", m.stat().DataLength, 0)
 		}
 	})

@@ -242,7 +242,7 @@ func TestPingsAreAnsweredWhileAWriteWaits(t *testing.T) {
 		time.Sleep(testTimeout + time.Second)
 		synctest.Wait()
 		if silence := time.Since(time.Unix(0, c.lastHeard.Load())); silence > testTimeout/3 {
-			t.Errorf("the client has heard nothing for %v, want at most a third of its timeout", silence)
+			t.Errorf("the client has heard nothing for %v, want at most %v", silence, testTimeout/3)
 		}
 		release()
 		want(t, "code of the write", c.response().code, codeOK)
@@ -259,7 +259,7 @@ func TestACheckSeesAnACLThatItsPipelineHasSet(t *testing.T) {
 		c.send(encode(opSetACL, "/a", 1, 30, "world", "anyone", -1), encode(opGetChildren, "/", false), check)
 		want(t, "code of setACL", c.response().code, codeOK)
 		c.response()
-		want(t, "type of the check's result", c.response().Int(), -1)
+		want(t, "type of the check's result (-1 is a failure)", c.response().Int(), -1)
 	})
 }
 
@@ -274,6 +274,6 @@ func TestACheckSeesTheACLOfAZnodeThatItsPipelineHasRecreated(t *testing.T) {
 		for range 3 {
 			want(t, "code", c.response().code, codeOK)
 		}
-		want(t, "type of the check's result", c.response().Int(), -1)
+		want(t, "type of the check's result (-1 is a failure)", c.response().Int(), -1)
 	})
 }

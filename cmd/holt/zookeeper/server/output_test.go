@@ -21,7 +21,7 @@ func TestDeliveryChecksShareTheirWakeupsAndNeverMissTheDeadline(t *testing.T) {
 			c.lastHeard.Store(int64(now))
 			deadline := c.deliveryDeadline()
 			if at := c.firstCheckTime(false); at > deadline-timeout/8 {
-				t.Fatalf("an event is first checked %v before its deadline, which leaves no time for a renewal", deadline-at)
+				t.Fatalf("write %d: an event is first checked %v before its deadline, want at least %v for a renewal", i, deadline-at, timeout/8)
 			}
 			at := c.firstCheckTime(true)
 			if at <= now || at > deadline {

@@ -30,8 +30,8 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 		} {
 			expired := handshake(t, cluster.dial(0), wrong)
 			if expired.timeout != 0 || expired.session != 0 || expired.password != string(make([]byte, 16)) {
-				t.Errorf("resuming session %d returned the timeout %v, the session %d and the password %q, want zeros, which mean expired",
-					wrong.session, expired.timeout, expired.session, expired.password)
+				t.Errorf("resuming session %d with the password %q returned the timeout %v, the session %d and the password %q, want zeros, which mean expired",
+					wrong.session, wrong.password, expired.timeout, expired.session, expired.password)
 			}
 			expired.wantClosed(lingerTime)
 		}
@@ -82,7 +82,7 @@ func TestAnUnknownOutcomeClosesTheConnectionAndStopsLaterWrites(t *testing.T) {
 		want(t, "code of the earlier read", c.response().code, codeOK)
 		c.wantClosed(time.Second)
 		c = handshake(t, cluster.dial(0), c)
-		want(t, "children", c.ok(opGetChildren, "/", false).names(), "unknown zookeeper")
+		want(t, "children after the unknown outcome", c.ok(opGetChildren, "/", false).names(), "unknown zookeeper")
 	})
 }
 
@@ -132,16 +132,16 @@ func TestAClientOfAnIsolatedMemberTimesOutBeforeItsSessionExpires(t *testing.T) 
 				closed := time.Now()
 				want(t, "event", rival.next().event(), "NodeDeleted /lock")
 				if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
-					t.Errorf("the client timed out %v before its session expired, want at least a tenth of the timeout", margin)
+					t.Errorf("the client timed out %v before its session expired, want at least %v", margin, testTimeout/10)
 				}
 				if left := time.Since(closed); left < testTimeout/4 {
-					t.Errorf("the client had only %v to reach another member, want at least a quarter of the timeout", left)
+					t.Errorf("the client had only %v to reach another member, want at least %v", left, testTimeout/4)
 				}
 				previous := &client{session: c.session, password: c.password, timeout: c.timeout}
 				if handshake(t, cluster.dial(follower), previous) != nil {
 					t.Error("a member without a leader answered a handshake")
 				}
-				want(t, "session after the expiry", handshake(t, cluster.dial(leader), previous).session, 0)
+				want(t, "session ID after the expiry (0 means expired)", handshake(t, cluster.dial(leader), previous).session, 0)
 			})
 		})
 	}
@@ -191,7 +191,7 @@ func TestCloseSessionIsAppliedAlthoughTheClientHasDisconnected(t *testing.T) {
 		c.send(encode(opCloseSession))
 		c.conn.Close()
 		time.Sleep(100 * time.Millisecond)
-		want(t, "sessions", cluster.latest(0).Sessions.Len(), 0)
+		want(t, "sessions after closeSession", cluster.latest(0).Sessions.Len(), 0)
 	})
 }
 
@@ -201,7 +201,7 @@ func TestShutdownAnswersTheWriteInFlightAndKeepsTheSession(t *testing.T) {
 		time.AfterFunc(time.Second, cluster.members[0].holdNext())
 		c.send(create("/e", znode.Ephemeral))
 		synctest.Wait()
-		want(t, "error", cluster.members[0].server.Shutdown(t.Context()), nil)
+		want(t, "error of Shutdown", cluster.members[0].server.Shutdown(t.Context()), nil)
 		want(t, "code", c.response().code, codeOK)
 		c.wantClosed(0)
 		handshake(t, cluster.dial(1), c).ok(get("/e"))

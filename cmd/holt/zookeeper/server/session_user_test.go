@@ -276,7 +276,7 @@ func TestSessionsSurviveSlowPasswordVerificationAfterAReconnect(t *testing.T) {
 		}
 		wg.Wait()
 		want(t, "clients that are back", back.Load(), int64(len(clients)))
-		want(t, "hashes", users.hashed.Load(), accounts)
+		want(t, "password hashes computed", users.hashed.Load(), accounts)
 	})
 }
 
@@ -319,7 +319,7 @@ func TestSlowLoginsDoNotKeepTheSessionAfterAFailure(t *testing.T) {
 			time.Sleep(testTimeout / 3) // The client reconnects before each verdict.
 		}
 		if took := time.Since(began); took > 2*testTimeout+testTimeout/3 {
-			t.Errorf("the session lasted for %v, want about %v", took, 2*testTimeout)
+			t.Errorf("the session lasted for %v, want at most %v", took, 2*testTimeout+testTimeout/3)
 		}
 		time.Sleep(5 * testTimeout) // The remaining hashes must finish before the test ends.
 	})
@@ -332,7 +332,7 @@ func TestARefusedClientLeavesNoSessionBehind(t *testing.T) {
 		cluster.connect(0).expect(codeAuthFailed, auth("ann:stale"))
 		cluster.connect(0).expect(codeLoginRequired, get("/"))
 		time.Sleep(100 * time.Millisecond)
-		want(t, "sessions", cluster.latest(0).Sessions.Len(), 0)
+		want(t, "sessions after two refused clients", cluster.latest(0).Sessions.Len(), 0)
 
 		c := cluster.connect(0)
 		c.ok(auth("ann:pw"))

@@ -59,7 +59,7 @@ func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 				time.Sleep(timeout / 10)
 				for i, c := range bystanders {
 					if time.Now().After(c.readDeadline()) {
-						t.Fatalf("the client of member %d has received nothing for two thirds of its timeout", i)
+						t.Fatalf("during a close on member %d, the client of member %d received nothing for two thirds of its timeout, want responses to its pings", member, i)
 					}
 				}
 			}

@@ -102,7 +102,7 @@ func TestAClientWithBufferedOutputTimesOutBeforeItsSessionExpires(t *testing.T) 
 
 				want(t, "event", rival.next().event(), "NodeDeleted /lock")
 				if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
-					t.Errorf("the client timed out %v before its session expired, want at least a tenth of the timeout", margin)
+					t.Errorf("the client timed out %v before its session expired, want at least %v", margin, testTimeout/10)
 				}
 			})
 		})
@@ -165,7 +165,7 @@ func TestASlowClientDoesNotDelayShutdown(t *testing.T) {
 				c.send(slices.Repeat([]encoded{get("/config")}, 10_000)...)
 				time.Sleep(100 * time.Millisecond)
 				start := time.Now()
-				want(t, "error", cluster.members[0].server.Shutdown(t.Context()), nil)
+				want(t, "error of Shutdown", cluster.members[0].server.Shutdown(t.Context()), nil)
 				if took := time.Since(start); took > time.Second {
 					t.Errorf("Shutdown took %v, want at most a second", took)
 				}
@@ -210,7 +210,7 @@ func TestEventsKeepADeadClientsSessionForAtMostOneMoreTimeout(t *testing.T) {
 			t.Errorf("the session expired %v after the last request, want at most two timeouts and a second", lasted)
 		}
 		if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
-			t.Errorf("the client timed out %v before its session expired, want at least a tenth of the timeout", margin)
+			t.Errorf("the client timed out %v before its session expired, want at least %v", margin, testTimeout/10)
 		}
 	})
 }
