@@ -66,7 +66,11 @@ func (c *mixedCluster) start(stateFormat byte) *mixedCluster {
 		m.StartAs(nil, c.previous.Path, "serve")
 	}
 	for _, m := range c.Members {
-		harness.Eventually(c.t, harness.ReadyTime, "member "+m.Name+" is at its newest version", func() bool { return c.stateFormat(m) == stateFormat })
+		what := fmt.Sprintf("the backups of member %s have the format %d", m.Name, stateFormat)
+		harness.EventuallyObserved(c.t, harness.ReadyTime, what, func() (any, bool) {
+			got := c.stateFormat(m)
+			return got, got == stateFormat
+		})
 	}
 	return c
 }
@@ -99,9 +103,10 @@ func (c *mixedCluster) mustSend(m *harness.Member, method, target, body string) 
 }
 
 func (c *mixedCluster) lead(m *harness.Member) {
-	harness.Eventually(c.t, harness.SettleTime, "member "+m.Name+" leads", func() bool {
-		sendAsUser(c.t, m, "root", "root", "POST", "/v1/cluster/leader", `{"id":"`+m.Name+`"}`)
-		return c.Leader() == m
+	harness.EventuallyObserved(c.t, harness.SettleTime, "member "+m.Name+" leads", func() (any, bool) {
+		status, body := sendAsUser(c.t, m, "root", "root", "POST", "/v1/cluster/leader", `{"id":"`+m.Name+`"}`)
+		leader := c.Leader()
+		return fmt.Sprintf("%s leads, and the transfer returned %d %s", leader.Name, status, body), leader == m
 	})
 }
 
@@ -109,9 +114,11 @@ func (c *mixedCluster) lead(m *harness.Member) {
 func (c *mixedCluster) snapshot(members ...*harness.Member) {
 	zxid, filler := float64(c.Zxid()), strings.Repeat("x", 100_000)
 	for _, m := range members {
-		harness.Eventually(c.t, harness.SettleTime, "member "+m.Name+" takes a snapshot", func() bool {
+		what := fmt.Sprintf("member %s takes a snapshot after zxid %.0f", m.Name, zxid)
+		harness.EventuallyObserved(c.t, harness.SettleTime, what, func() (any, bool) {
 			sendAsUser(c.t, m, "root", "root", "PUT", "/v1/znodes/filler", filler)
-			return m.Metric("holt_snapshot_zxid") > zxid
+			got := m.Metric("holt_snapshot_zxid")
+			return got, got > zxid
 		})
 	}
 }
@@ -122,7 +129,11 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 	c.mustSend(c.Leader(), "PUT", "/v1/znodes/compared", "x")
 	zxid := float64(c.Zxid())
 	for _, m := range members {
-		harness.Eventually(c.t, harness.SettleTime, "member "+m.Name+" passes a comparison", func() bool { return m.Metric("holt_digest_zxid") >= zxid })
+		what := fmt.Sprintf("member %s passes a comparison at zxid %.0f or later", m.Name, zxid)
+		harness.EventuallyObserved(c.t, harness.SettleTime, what, func() (any, bool) {
+			got := m.Metric("holt_digest_zxid")
+			return got, got >= zxid
+		})
 	}
 	c.mustSend(c.Leader(), "PUT", "/v1/znodes/compared", "y")
 	for _, m := range c.Members {
@@ -337,9 +348,13 @@ func (c *mixedCluster) keepLockAndStream() (verify func()) {
 	})
 	return func() {
 		stop()
-		harness.Eventually(t, harness.SettleTime, "the stream has delivered every version", func() bool {
+		harness.EventuallyObserved(t, harness.SettleTime, "the stream has delivered every version", func() (any, bool) {
 			z, err := holder.Get(t.Context(), "/curl", client.Linearizable)
-			return err == nil && z.Stat.Version+1 == changes.Load()
+			if err != nil {
+				return err, false
+			}
+			versions, events := z.Stat.Version+1, changes.Load()
+			return fmt.Sprintf("%d events for %d versions", events, versions), events == versions
 		})
 		if entries := c.mustSend(c.Leader(), "GET", "/v1/children/upgrade-lock", ""); !strings.Contains(entries, "-lock-") {
 			t.Errorf("after the upgrade, the children of /upgrade-lock are %s, want the holder's lock entry", entries)
@@ -505,8 +520,8 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	}
 
 	c.restart(first, syscall.SIGTERM, bin)
-	if hasSecret(first) || !hasSecret(last) {
-		t.Fatal("want the erased value in the history of the old member only, so that the histories differ")
+	if inNew, inOld := hasSecret(first), hasSecret(last); inNew || !inOld {
+		t.Fatalf("the erased value is in the history of the upgraded member: %t, and of the old member: %t, want false and true", inNew, inOld)
 	}
 	c.lead(last)
 	c.awaitComparison(second, last)

@@ -277,8 +277,8 @@ func TestReadOnly(t *testing.T) {
 	p.Click("treeitem", "one")
 	p.Press("Delete")
 	p.Press("Alt+n")
-	if len(p.Names("dialog")) > 0 {
-		t.Error("a shortcut opened a dialog in read-only mode")
+	if dialogs := p.Names("dialog"); len(dialogs) > 0 {
+		t.Errorf("in read-only mode, Delete and Alt+N opened the dialogs %q, want none", dialogs)
 	}
 	s := holdEphemerals(t, m, "/two")
 	p.Go(m.URL + "/ui/#/sessions/" + s.Owner)

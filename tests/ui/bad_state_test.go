@@ -78,6 +78,7 @@ func TestTheUIStartsWithInvalidStoredSettings(t *testing.T) {
 			`["/..", "nonsense", "\u202e", "`+strings.Repeat("x", 100_000)+`"]`)
 	}
 	for _, garbage := range values {
+		t.Logf("setting every stored value to %.80q", garbage)
 		Eval[bool](p, fmt.Sprintf(`["read_only", "curl_drawer", "scheme", "recent:", "bookmarks", "tree_width", "view.json", "view.text"].forEach(k => localStorage.setItem("holt." + k, %s)), true`, quote(garbage)))
 		p.Reload()
 		p.See("one persistent", `"a"`)

@@ -20,8 +20,12 @@ import (
 // awaitSeverity waits until the header has the colour of a severity, or the normal one if nothing is failing.
 func awaitSeverity(p *Page, severity string) {
 	p.t.Helper()
-	p.Until("the header shows the severity "+severity, `document.body.dataset.severity === `+quote(severity)+` &&
-		(getComputedStyle(document.querySelector("header")).boxShadow === "none") === `+strconv.FormatBool(severity == "" || severity == "risk"))
+	want := fmt.Sprintf("severity %q, coloured: %t", severity, severity != "" && severity != "risk")
+	p.until("the header has the "+want, func() (bool, string) {
+		got, err := evaluate[string](p, `"severity " + JSON.stringify(document.body.dataset.severity) +
+			", coloured: " + (getComputedStyle(document.querySelector("header")).boxShadow !== "none")`)
+		return err == nil && got == want, "it has the " + got + text(err)
+	})
 }
 
 // With one of three members dead, the Cluster view warns that one more failure will lose quorum, and suggests repairs
@@ -133,7 +137,7 @@ func TestOnlyASuperuserHasTheActionsOfTheOverview(t *testing.T) {
 	at := c.Leader()
 	next := c.Followers()[0]
 	for user, group := range map[string]string{"ann": "search", "pager": "oncall"} {
-		harness.Eventually(t, harness.SettleTime, "the user is created", func() bool {
+		harness.Eventually(t, harness.SettleTime, "the user "+user+" is created", func() bool {
 			status, _ := request(t, at, "root", "secret-of-root", "PUT", "/v1/users/"+user, `{"password":"secret-of-`+user+`","groups":["`+group+`"]}`)
 			return status < http.StatusMultipleChoices
 		})

@@ -105,6 +105,7 @@ func TestLeavingUnsavedTextAlwaysAsks(t *testing.T) {
 		{"Escape", func() { p.Click("textbox", "Data of /app/one"); p.Press("Escape", "Escape") }},
 		{"a reload", func() { Eval[bool](p, "setTimeout(() => location.reload()), true") }},
 	} {
+		t.Log("leaving by", way.name)
 		p.Answer(false)
 		way.leave()
 		asked++
@@ -198,7 +199,7 @@ func TestALateReadIsNotReportedAsAConflict(t *testing.T) {
 		return false
 	})
 	put(t, m, "/config/child", "") // The event makes the page read /config again.
-	<-arrived
+	awaitArrival(p, arrived, "a read of /config")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save and keep editing")
 	p.See("Editing version 1")
@@ -224,8 +225,10 @@ func TestAFileDroppedOutsideAnInputIsIgnored(t *testing.T) {
 		return Eval[bool](p, `{ let d = new DataTransfer(); d.items.add(new File(["x"], "x.html"))
 			document.querySelector(`+quote(on)+`).dispatchEvent(new DragEvent("drop", {dataTransfer: d, bubbles: true, cancelable: true})) }`)
 	}
-	if dropped("body") || dropped("dialog h2") {
-		t.Error("a drop outside the input was not cancelled, so the browser would open the file")
+	for _, target := range []string{"body", "dialog h2"} {
+		if dropped(target) {
+			t.Errorf("a drop on %q was not cancelled, so the browser would open the file", target)
+		}
 	}
 	if !dropped("dialog [type=file]") {
 		t.Error("a drop on the file input was cancelled, want the input to receive the file")

@@ -182,7 +182,7 @@ func TestRecreatingKeepsTheTTLAndLaterTyping(t *testing.T) {
 	p.See("This znode was deleted while you were editing.")
 	arrived, release := b.holdWrite()
 	p.Click("button", "Create it again")
-	<-arrived
+	awaitArrival(p, arrived, "the write that recreates /lease")
 	p.Fill("Data of /lease", "newer")
 	b.forwardAll()
 	close(release)

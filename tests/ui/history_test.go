@@ -77,7 +77,12 @@ func TestRestoreADeletedSubtree(t *testing.T) {
 	p.See("/shop/orders is back to its state")
 	p.NotSee("Recently deleted children")
 	if after := export(); after != before {
-		t.Errorf("the restored subtree differs:\n%.600s\nwant:\n%.600s", after, before)
+		same := 0
+		for same < min(len(after), len(before)) && after[same] == before[same] {
+			same++
+		}
+		line := strings.LastIndexByte(before[:same], '\n') + 1
+		t.Errorf("from its first differing line, the export of the restored subtree is:\n%.600s\nwant:\n%.600s", after[line:], before[line:])
 	}
 	if status := m.Status("/v1/znodes/shop/orders/n0001"); status != http.StatusForbidden {
 		t.Errorf("an anonymous read of a restored znode has the status %d, want 403", status)
@@ -286,7 +291,7 @@ func TestTheHistoryShowsWhereValuesDiffer(t *testing.T) {
 	p.Until("the diff marks the port", `document.querySelector(".diff ins mark")?.textContent === "6543"`)
 	for _, size := range []Size{Phone, Desktop} {
 		p.Resize(size)
-		p.Until("each row shows both addresses or ports", `[...document.querySelectorAll(".read-values mark")]
+		p.Until(fmt.Sprint("each row shows both addresses or ports at width ", size.Width), `[...document.querySelectorAll(".read-values mark")]
 			.filter((e) => e.getBoundingClientRect().right <= e.closest("del, ins").getBoundingClientRect().right)
 			.map((e) => e.textContent).join("") === "1112" + "54326543".repeat(3)`)
 		checkAppearance(p, fmt.Sprint("differences at width ", size.Width))
@@ -345,7 +350,7 @@ func TestHistoryRowsShowEveryCharacterInItsPlace(t *testing.T) {
 			misplaced := Eval[string](p, misplacedCharacters)
 			return misplaced == "", misplaced
 		})
-		p.Until("each row shows both digits", `[...document.querySelectorAll(".read-values mark")]
+		p.Until(fmt.Sprint("each row shows both digits at width ", width), `[...document.querySelectorAll(".read-values mark")]
 			.map((e) => e.textContent.at(-1)).join("") === `+quote(strings.Repeat("78", len(formats))))
 		if width == 390 || width == 1280 {
 			checkAppearance(p, fmt.Sprint("characters at width ", width))

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"testing"
 
 	"holt/tests/tier"
@@ -73,7 +74,7 @@ func TestToastsDoNotCoverTheFooter(t *testing.T) {
 			[...document.querySelectorAll("main button")].find((b) => b.ariaLabel === "Copy path").click(), true`)
 		p.See("The browser blocked copying")
 		const slack = "1" // in pixels, because positions can be fractional
-		p.Until("the toast is above the footer", `(() => {
+		p.Until(fmt.Sprint("the toast is above the footer and inside a window of width ", size.Width), `(() => {
 			const a = document.querySelector(".toasts").getBoundingClientRect(), b = document.querySelector("footer").getBoundingClientRect()
 			return a.height > 0 && a.bottom <= b.top + `+slack+` && a.left >= -`+slack+` && a.right <= innerWidth + `+slack+` })()`)
 	}

@@ -133,6 +133,7 @@ func TestTypingSurvivesChangesAndDeletion(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	for _, shown := range []string{"/app", "/app/flag"} {
+		t.Log("editing in the view of", shown)
 		put(t, m, "/app/flag", "old")
 		p := chromium.Open(t, m.URL+"/ui/#/tree"+shown, Options{})
 		typeValue(p, "/app/flag", "a")

@@ -80,6 +80,7 @@ func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	p.NotSee("Degraded")
 	down.Kill()
 	for _, view := range []string{"Sessions", "Watches", "Events", "Tree"} {
+		t.Log("visiting", view)
 		p.Click("link", view)
 		p.See("Degraded · Live", "Degraded: "+down.Name+" is unreachable. One more failure will lose quorum.")
 	}

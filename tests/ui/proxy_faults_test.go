@@ -85,6 +85,17 @@ func (b *proxy) holdWrite() (arrived, release chan struct{}) {
 	return arrived, release
 }
 
+// awaitArrival waits for an interceptor's signal that the described request has arrived.
+func awaitArrival(p *Page, arrived <-chan struct{}, request string) {
+	p.t.Helper()
+	select {
+	case <-arrived:
+	case <-time.After(Patience):
+		shown, err := p.Text()
+		p.t.Fatalf("timed out after %v waiting until the proxy receives %s; the page shows:\n%s%s", Patience, request, short(shown), text(err))
+	}
+}
+
 // chooseFile writes a file and selects it in the file input within scope.
 func chooseFile(p *Page, scope, name, content string) {
 	p.t.Helper()
@@ -117,11 +128,7 @@ func (b *proxy) loseWrites() <-chan struct{} {
 // exhaustRetries advances the page's clock after a response is lost, so that the UI stops retrying soon.
 func exhaustRetries(p *Page, lost <-chan struct{}) {
 	p.t.Helper()
-	select {
-	case <-lost:
-	case <-time.After(Patience):
-		p.t.Fatal("the page wrote nothing")
-	}
+	awaitArrival(p, lost, "a write")
 	Eval[bool](p, `{ let now = Date.now; Date.now = () => now() + 60000 } true`)
 }
 
@@ -242,7 +249,7 @@ func TestAClosedDialogStillReportsItsError(t *testing.T) {
 	d.Fill("Name", "one")
 	arrived, release := b.holdWrite()
 	d.Click("button", "Create")
-	<-arrived
+	awaitArrival(p, arrived, "the write that creates /app/one")
 	p.Press("Escape")
 	p.Gone("textbox", "Name")
 	b.forwardAll()
@@ -387,7 +394,7 @@ func TestACancelledImportReportsItsProgress(t *testing.T) {
 		return true
 	})
 	d.Click("button", "Import")
-	<-arrived
+	awaitArrival(p, arrived, "the write of the import")
 	p.Answer(true)
 	d.Click("button", "Cancel")
 	d.See("this may or may not have been saved", "Imported so far: 0 created", "Import again to continue")

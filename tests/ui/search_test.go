@@ -63,7 +63,7 @@ func TestTheSearchAcceptsPastedPathsAndOffersToCreateMissingOnes(t *testing.T) {
 		p.Find("treeitem", "my_app")
 		for _, text := range []string{`"/my_app/a b",`, `level=WARN path="/my_app/a b" zxid=7`, "/my_app/a%20b", m.URL + "/ui/#/tree/my_app/a%20b?tab=stat"} {
 			search(p, text)
-			p.Until("the znode is the first suggestion", `/^(a b|\/my_app\/a b decoded)$/.test(document.querySelector("[role=option]")?.textContent.trim())`)
+			p.Until("the znode is the first suggestion for "+text, `/^(a b|\/my_app\/a b decoded)$/.test(document.querySelector("[role=option]")?.textContent.trim())`)
 			p.Click("button", "Go")
 			p.Gone("dialog", "Go to a path, or search")
 			p.See("the value") // A narrow window shows the znode even if it was already selected.

@@ -64,7 +64,7 @@ func TestThePreviousListIsHiddenWhileTheNextLoads(t *testing.T) {
 	p.See("1 session watch, as of")
 	arrived, release := b.holdResponse(func(r *http.Request) bool { return r.URL.Query().Get("path") == "/app/two" })
 	Eval[bool](p, `location.hash = "#/watches?path=/app/two", true`)
-	<-arrived
+	awaitArrival(p, arrived, "a read of the watches of /app/two")
 	p.Value("Only watches at this path", "/app/two")
 	if shown := Eval[string](p, "document.body.innerText"); strings.Contains(shown, "1 session watch, as of") || strings.Contains(shown, "/app/one") {
 		t.Errorf("while /app/two loads, the page shows %q, want no watches of /app/one", shown)
@@ -120,7 +120,7 @@ func TestAChangedZnodeIsMarkedAsStaleUntilItIsRead(t *testing.T) {
 	before := Eval[int](p, height)
 	arrived, release := b.holdResponse(func(r *http.Request) bool { return r.URL.Path == "/v1/znodes/one" })
 	put(t, m, "/one", "new")
-	<-arrived
+	awaitArrival(p, arrived, "a read of the changed /one")
 	awaitZxid(p, "2")
 	if after := Eval[int](p, height); after != before {
 		t.Errorf("the warning changed the pane's height from %d to %d px, want no change, because that moves scrolled content", before, after)
@@ -192,7 +192,7 @@ func TestALateNoNodeResponseDoesNotHideANewZnode(t *testing.T) {
 	awaitZxid(p, "1")
 	Eval[bool](p, `window.said = "", new MutationObserver(() => { said += document.querySelector(".znode").textContent }).observe(document.body, { childList: true, subtree: true }),
 		location.hash = "#/tree/one", true`)
-	<-arrived // The no_node response is now delayed.
+	awaitArrival(p, arrived, "a read of /one") // The no_node response is now delayed.
 	harness.Eventually(t, Patience, "the only stream watches /one", func() bool { return followed.Load() == 1 && others.Load() == 0 })
 	put(t, m, "/one", "it is there")
 	awaitZxid(p, "2") // The page has received the event.
@@ -219,7 +219,7 @@ func TestAMissingZnodeKeepsItsRestoreButtonWhileItIsReadAgain(t *testing.T) {
 	arrived, release := b.holdResponse(func(r *http.Request) bool { return r.URL.Path == "/v1/history/gone" })
 	defer close(release)
 	s.send("POST", "/v1/txn", createAndDelete)
-	<-arrived
+	awaitArrival(p, arrived, "a read of the history of /gone")
 	if Eval[bool](p, "vanished") {
 		t.Error("the nearest parent or the button vanished while the history was read again")
 	}

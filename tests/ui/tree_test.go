@@ -41,7 +41,10 @@ func recordRowLabels(p *Page) {
 // awaitRowLabel waits until a change label was recorded, as in awaitRowLabel(p, "/app/one ● changed").
 func awaitRowLabel(p *Page, label string) {
 	p.t.Helper()
-	p.Until("the tree has shown the label "+label, "news.has("+quote(label)+")")
+	p.until("the tree has shown the label "+label, func() (bool, string) {
+		got, err := evaluate[[]string](p, "[...news]")
+		return slices.Contains(got, label), "it has shown " + strings.Join(got, "; ") + text(err)
+	})
 }
 
 // awaitRows waits until the tree has the given rows.
