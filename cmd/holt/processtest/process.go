@@ -135,7 +135,7 @@ func (p *Process) Stop() {
 	p.t.Helper()
 	p.Signal(syscall.SIGTERM)
 	if code, _ := p.Exit(); code != 0 {
-		p.t.Fatalf("exit status %d", code)
+		p.t.Fatalf("after SIGTERM, the process exited with status %d, want 0", code)
 	}
 }
 
