@@ -61,7 +61,7 @@ func TestATransactionThatOnlyReadsChangesNothing(t *testing.T) {
 	s.do(txn(`{"op":"get","path":"/a"}`, `{"op":"children","path":"/"}`, `{"op":"exists","path":"/b"}`)).is(200).has("Holt-Zxid", "1")
 	p := s.do(txn(`{"op":"get","path":"/a"}`, `{"op":"get","path":"/none"}`, `{"op":"exists","path":"/a"}`)).fails(404, wire.NoNode)
 	if *p.Failed != 1 || p.Path != "/none" || fmt.Sprint(p.Results) != "[{ok} {no_node} {rolled_back}]" {
-		t.Errorf("the problem is %+v, want op 1 to fail for /none and op 2 to be rolled back", p)
+		t.Errorf("the problem is %s, want op 1 to fail for /none and op 2 to be rolled back", marshal(p))
 	}
 	s.do(txn(`{"op":"children","path":"/a/b"}`)).fails(404, wire.NoNode)
 	if s.bytes() != before {
@@ -80,7 +80,7 @@ func TestReadsInATransactionHaveALimit(t *testing.T) {
 	before := s.bytes()
 	p := s.do(txn(get, get, get, get, `{"op":"create","path":"/c"}`, `{"op":"get","path":"/b"}`)).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxReadBytes || *p.Failed != 5 || p.Size != nil {
-		t.Errorf("the problem is %+v, want op 5 to exceed MaxReadBytes, without a size", p)
+		t.Errorf("the problem is %s, want op 5 to exceed the limit %d, without a size", marshal(p), znode.MaxReadBytes)
 	}
 	if s.bytes() != before {
 		t.Error("the rejected transaction changed the state")
@@ -88,7 +88,7 @@ func TestReadsInATransactionHaveALimit(t *testing.T) {
 	s.do(keyed(txn(`{"op":"get","path":"/b"}`), "fits")).is(200)
 	p = s.do(keyed(txn(`{"op":"get","path":"/b"}`, `{"op":"children","path":"/"}`), "does-not")).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxKeptReadBytes || *p.Failed != 1 {
-		t.Errorf("the problem is %+v, want op 1 to exceed MaxKeptReadBytes", p)
+		t.Errorf("the problem is %s, want op 1 to exceed the limit %d", marshal(p), znode.MaxKeptReadBytes)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestCheckSessionMakesATransactionDependOnASession(t *testing.T) {
 	for _, request := range []string{create("/c", `{"op":"check_session"}`), txn(`{"op":"check_session"}`), keyed(txn(checkOther), "k")} {
 		p := s.do(strings.Replace(request, "\n", as(mine)+"\n", 1)).fails(410, wire.SessionExpired)
 		if p.Failed != nil || p.Reason != "closed" || p.Detail != "the session was closed" {
-			t.Errorf("%s returned %+v, want the reason closed and no failed op", request, p)
+			t.Errorf("%s returned %+v, want the reason closed, the detail \"the session was closed\" and no failed op", request, p)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestLimitsRouteReportsTheLimitsOfWrites(t *testing.T) {
 		"container_linger_ms": {l.ContainerLingerMs, 10_000},
 	} {
 		if c[0] != c[1] {
-			t.Errorf("%s is %d, want %d", name, c[0], c[1])
+			t.Errorf("the limit %s is %d, want %d", name, c[0], c[1])
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestATransactionIsAllOrNothing(t *testing.T) {
 	}
 	want := "check /a true, check /b false, set /a true, create /b true, create /b/n-0000000000 true, create /c true, delete /c false"
 	if strings.Join(got, ", ") != want || done.Zxid != 2 || done.Results[2].Stat.Mzxid != 2 {
-		t.Errorf("the results are %v at zxid %d, want %s at 2", got, done.Zxid, want)
+		t.Errorf("the results are %v at zxid %d, want %s at 2, with mzxid 2 after the set:\n%s", got, done.Zxid, want, a.body)
 	}
 	s.do("GET /v1/znodes/a").is(200).wantBody("\xff\x00")
 
@@ -170,7 +170,7 @@ func TestInvalidTransactionsAreRejectedWithoutAProposal(t *testing.T) {
 	} {
 		p := s.do("POST /v1/txn\n\n"+c.body).fails(c.status, c.code)
 		if strings.Contains(p.Detail, "0123456789abcdef") {
-			t.Errorf("the detail repeats a possible session ID: %s", p.Detail)
+			t.Errorf("the detail for %.200s is %q, want it not to repeat a possible session ID", c.body, p.Detail)
 		}
 	}
 	s.do("POST /v1/txn\nContent-Type: text/plain\n\n{\"ops\":[]}").fails(400, wire.BadArguments)
@@ -196,7 +196,7 @@ func TestTransactionDataLimitCoversAllOpsTogether(t *testing.T) {
 	}
 	p = s.do("POST /v1/txn\n\n"+strings.Repeat(" ", httpapi.MaxTxnBodyBytes+1)).fails(413, wire.TooLarge)
 	if *p.Limit != httpapi.MaxTxnBodyBytes || *p.Size != httpapi.MaxTxnBodyBytes+1 {
-		t.Errorf("the problem has limit %d and size %d, want MaxTxnBodyBytes and one more", *p.Limit, *p.Size)
+		t.Errorf("the problem has limit %d and size %d, want the limit %d and a size of one more", *p.Limit, *p.Size, httpapi.MaxTxnBodyBytes)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestPutOpCreatesOrReplaces(t *testing.T) {
 	s.do(txn(second)).fails(404, wire.NoNode)
 	for i, result := range read[wire.TxnDone](s.do(txn(first, second)).is(200)).Results {
 		if result.Op != "put" || result.Stat.Version != int64(i) {
-			t.Errorf("result %d = %+v, want a put with version %d", i, result, i)
+			t.Errorf("result %d = %s, want a put with version %d", i, marshal(result), i)
 		}
 	}
 	for _, fields := range []string{``, `,"data":"","version":1`, `,"data":"","mode":"persistent_sequential"`} {

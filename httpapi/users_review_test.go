@@ -40,7 +40,7 @@ func TestAuditLogRecordsWhatChangedInAccess(t *testing.T) {
 	} {
 		s.do(step.request)
 		if got, _ := json.Marshal(s.next().Change); string(got) != step.want {
-			t.Errorf("%q:\n got %s\nwant %s", step.request, got, step.want)
+			t.Errorf("the audit record of %q has the change\n%s\nwant\n%s", step.request, got, step.want)
 		}
 	}
 	if log := s.output.String(); strings.Contains(log, "planted") || strings.Contains(log, digest) || strings.Contains(log, "$2a$") {
@@ -54,7 +54,7 @@ func TestAuditLogRecordsTokensByID(t *testing.T) {
 	s.next()
 	token := s.addToken("dan")
 	if r := s.next(); r.Token != "" || r.Change.TokenID != token.ID {
-		t.Errorf("the creation is recorded as %+v with %+v, want the token %s", r, r.Change, token.ID)
+		t.Errorf("the creation is recorded as %+v with %+v, want no login token and the token %s in the change", r, r.Change, token.ID)
 	}
 	s.do("PUT /v1/znodes/a" + bearer(token.Secret)).is(201)
 	if r := s.next(); r.Token != token.ID {
@@ -62,7 +62,7 @@ func TestAuditLogRecordsTokensByID(t *testing.T) {
 	}
 	s.do("DELETE /v1/users/dan/tokens/" + token.ID + basic("root")).is(204)
 	if r := s.next(); r.Op != "revoke_token" || r.Change.TokenID != token.ID {
-		t.Errorf("the revocation is recorded as %+v with %+v, want the token %s", r, r.Change, token.ID)
+		t.Errorf("the revocation is recorded as %+v with %+v, want revoke_token with the token %s", r, r.Change, token.ID)
 	}
 }
 

@@ -109,7 +109,7 @@ func TestWhichNamesCanLogIn(t *testing.T) {
 				if want == rejected {
 					s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
 				} else if got := s.schemesOf(login); got != want {
-					t.Errorf("%s: the login has the schemes %q, want %q", login, got, want)
+					t.Errorf("the login %q has the identities %q, want %q", login, got, want)
 				}
 			}
 			s.addUser("gone")
@@ -166,7 +166,8 @@ func TestPermissionsForManagingAccounts(t *testing.T) {
 			before := s.state().Zxid
 			a := s.do(strings.Replace(c.target, "ID", token.ID, 1) + login + c.body)
 			if allowed := slices.Contains(strings.Fields(c.allowed), caller); allowed && a.status >= 300 || !allowed && (a.status != 403 || s.state().Zxid != before) {
-				t.Errorf("%s %s as %s returned %d: %s, want allowed = %t", c.target, c.body, caller, a.status, a.body, allowed)
+				t.Errorf("%s %s as %s returned %d: %s, and the zxid went from %d to %d; want allowed = %t (a denial is a 403 that keeps the zxid)",
+					c.target, c.body, caller, a.status, a.body, before, s.state().Zxid, allowed)
 			}
 		}
 	}
@@ -214,7 +215,7 @@ func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
 	s.do("DELETE /v1/users/bob"+basic("root")).fails(404, wire.NoUser)
 	s.do("POST /v1/users/bob/tokens"+basic("root")).fails(404, wire.NoUser)
 	if p := s.do("DELETE /v1/users/ann/tokens/"+token+basic("root")).fails(404, wire.NoToken); strings.Contains(p.Detail, token) {
-		t.Error("the error repeats the token")
+		t.Errorf("the error detail is %q, want it not to repeat the token", p.Detail)
 	}
 	s.do("PUT /v1/znodes/a?acl=x509:CN%3D%1b:r"+basic("root")).fails(400, wire.InvalidACL)
 	if s.state().Digest() != before {
@@ -319,7 +320,7 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	for _, kind := range []znode.Kind{znode.SetACL, znode.SetPolicy} {
 		for _, id := range []string{digest, oldDigest} {
 			if grant(kind, acl.Digest, id); !writesLeak() {
-				t.Errorf("%s: the digest is not in the log, although an entry needs it", kind)
+				t.Errorf("%s: the digest %s is not in the log, although an entry needs it", kind, id)
 			}
 		}
 		if grant(kind, acl.User, "ann"); writesLeak() {
@@ -354,7 +355,7 @@ func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay")).is(201)
 	var logged command.Command
 	if err := logged.Decode([]byte(log.take())); err != nil {
-		t.Fatal(err)
+		t.Fatalf("decoding the logged write failed: %v, want one valid command", err)
 	}
 	if txn := logged.Txns[0]; txn.Who == "" || txn.Who != txn.Who.Legacy() || txn.NeedsSeventhRules() {
 		t.Errorf("the logged transaction is %+v, want one with identities that an older member can decode", txn)

@@ -31,21 +31,21 @@ func TestSettingAWatchReturnsTheWatchedState(t *testing.T) {
 	s.do("PUT /v1/znodes/a/c\n\n\xff").is(201)
 	data := read[wire.WatchSet](s.do(setWatch(o, "/a", "data")).is(201).has("Holt-Zxid", "4"))
 	if data.Path != "/a" || data.Mode != "data" || data.Zxid != 4 || *data.Data != "hello" || data.Encoding != wire.UTF8 || data.Stat.NumChildren != 1 {
-		t.Errorf("the data watch returned %+v, want /a with data hello and one child at zxid 4", data)
+		t.Errorf("the data watch returned %s, want a data watch of /a with hello in utf8 and one child at zxid 4", marshal(data))
 	}
 	if raw := read[wire.WatchSet](s.do(setWatch(o, "/a/c", "data")).is(201)); *raw.Data != "/w==" || raw.Encoding != wire.Base64 {
-		t.Errorf("the watch of binary data returned %+v, want /w== in base64", raw)
+		t.Errorf("the watch of binary data returned %s, want /w== in base64", marshal(raw))
 	}
 	children := read[wire.WatchSet](s.do(setWatch(o, "/a", "children")).is(201))
 	if fmt.Sprint(children.Children) != "[c]" || children.Stat.Cversion != 1 || children.Zxid != 6 {
-		t.Errorf("the children watch returned %+v, want [c] at cversion 1 and zxid 6", children)
+		t.Errorf("the children watch returned %s, want [c] at cversion 1 and zxid 6", marshal(children))
 	}
 	for _, mode := range []string{"exists", "persistent", "persistent_recursive"} {
 		if got := read[wire.WatchSet](s.do(setWatch(o, "/a", mode)).is(201)); !*got.Exists || got.Stat.DataLength != 5 || got.Mode != mode {
-			t.Errorf("the %s watch of /a returned %+v, want exists and a stat with 5 bytes of data", mode, got)
+			t.Errorf("the %s watch of /a returned %s, want that mode, exists and a stat with 5 bytes of data", mode, marshal(got))
 		}
 		if got := read[wire.WatchSet](s.do(setWatch(o, "/none", mode)).is(201)); *got.Exists || got.Stat != nil || got.Path != "/none" {
-			t.Errorf("the %s watch of /none returned %+v, want neither exists nor a stat", mode, got)
+			t.Errorf("the %s watch of /none returned %s, want that path and neither exists nor a stat", mode, marshal(got))
 		}
 	}
 	zxid := s.do(setWatch(o, "/a", "data")).is(201).header.Get("Holt-Zxid")
@@ -54,14 +54,14 @@ func TestSettingAWatchReturnsTheWatchedState(t *testing.T) {
 	}
 	for _, mode := range []string{"data", "children"} {
 		if p := s.do(setWatch(o, "/none", mode)).fails(404, wire.NoNode); p.Path != "/none" {
-			t.Errorf("the problem's path is %s, want /none", p.Path)
+			t.Errorf("the problem's path for a %s watch is %s, want /none", mode, p.Path)
 		}
 	}
 	for _, name := range []string{o.ID, o.Owner} {
 		got := read[wire.Watches](s.do("GET /v1/sessions/" + name + "/watches").is(200))
 		want := "[{/a data} {/a exists} {/a children} {/a persistent} {/a persistent_recursive} {/a/c data} {/none exists} {/none persistent} {/none persistent_recursive}]"
 		if fmt.Sprint(got.Watches) != want {
-			t.Errorf("the watches are %v, want %s", got.Watches, want)
+			t.Errorf("the watches of the session %s are %v, want %s", name, got.Watches, want)
 		}
 	}
 	s.do("HEAD /v1/sessions/" + o.ID + "/watches").is(200).wantBody("")
@@ -109,7 +109,7 @@ func (s *server) fill(key znode.SessionKey, n int, op func(i int) znode.Op) {
 	for i := range n {
 		res, err := s.Propose(s.t.Context(), &znode.Txn{Session: &key, Ops: []znode.Op{op(i)}})
 		if err != nil || res.Code != znode.OK {
-			s.t.Fatalf("Propose() = %v, %v, want success", res, err)
+			s.t.Fatalf("Propose() of op %d of %d = %v, %v, want success", i, n, res, err)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func TestSessionWatchesAreLimitedButEphemeralsExceedTheLegacyLimit(t *testing.T)
 	}
 	s.do("DELETE /v1/sessions/" + o.ID).is(204)
 	if got := read[wire.Children](s.do("GET /v1/children/dir").is(200)); fmt.Sprint(got.Children) != "[more]" {
-		t.Errorf("%d children remain after the close, want only the persistent one", len(got.Children))
+		t.Errorf("%d children remain after the close, starting with %q, want only the persistent child more", len(got.Children), got.Children[:min(5, len(got.Children))])
 	}
 }
 
@@ -197,7 +197,7 @@ func TestWatchListIsFilteredAndPaged(t *testing.T) {
 			want = "s2/a data, s3/a data, s2/a exists"
 		}
 		if got := strings.Join(pages, ", "); got != want {
-			t.Errorf("page by page%s: %s, want %s", query, got, want)
+			t.Errorf("the pages of /v1/watches?limit=1%s contain %s, want %s", query, got, want)
 		}
 	}
 	for _, query := range []string{"?path=a", "?path=", "?path=/a&path=/b", "?after=", "?after=s2", "?after=s2,data", "?after=s2,any,/a", "?after=x,data,/a", "?after=s2,data,a", "?limit=0", "?mode=data"} {
@@ -215,7 +215,7 @@ func TestEphemerals(t *testing.T) {
 		s.do("POST /v1/znodes/e?mode="+mode).fails(400, wire.BadArguments)
 		p := s.do("POST /v1/txn\nContent-Type: application/json\n\n"+`{"ops":[{"op":"create","path":"/e","mode":"`+mode+`"}]}`).fails(400, wire.BadArguments)
 		if p.Failed == nil || *p.Failed != 0 || !strings.Contains(p.Detail, "Holt-Session") {
-			t.Errorf("got the problem %+v, want op 0 to ask for Holt-Session", p)
+			t.Errorf("a create op with the mode %s returned %s, want op 0 to ask for Holt-Session", mode, marshal(p))
 		}
 	}
 	s.do("POST /v1/znodes/e?mode=ephemeral"+as(o)+"\n\nx").is(201).has("Znode-Ephemeral-Owner", "s1").has("Location", "/v1/znodes/e")
@@ -235,7 +235,7 @@ func TestEphemerals(t *testing.T) {
 	done := read[wire.TxnDone](s.do("POST /v1/txn\nContent-Type: application/json" + as(o) + "\n\n" +
 		`{"ops":[{"op":"create","path":"/t","mode":"ephemeral"},{"op":"create","path":"/stays"}]}`).is(200))
 	if done.Results[0].Stat.EphemeralOwner != "s1" || done.Results[1].Stat.EphemeralOwner != "" {
-		t.Errorf("the results are %+v, want only the first znode to be owned by s1", done)
+		t.Errorf("the results are %s, want only the first znode to be owned by s1", marshal(done))
 	}
 	s.do("PUT /v1/znodes/e\n\nanother's").is(200).has("Znode-Ephemeral-Owner", "s1") // anyone may write it
 	s.do("PUT /v1/znodes/p"+as(o)).is(201).has("Znode-Ephemeral-Owner", "")

@@ -15,7 +15,7 @@ func TestPutReportsWhetherItAppliedTheACL(t *testing.T) {
 	}
 	for path, want := range map[string]bool{"/open": false, "/new": true} {
 		if w := read[wire.Written](s.do("PUT /v1/znodes" + path + "?acl=world:anyone:r")); w.ACLApplied == nil || *w.ACLApplied != want {
-			t.Errorf("PUT %s with an ACL did not return acl_applied = %v", path, want)
+			t.Errorf("PUT %s with an ACL returned %s, want acl_applied = %t", path, marshal(w), want)
 		}
 	}
 }

@@ -47,16 +47,16 @@ func TestEveryModeCanBeCreatedAndReadBack(t *testing.T) {
 			for _, path := range paths {
 				z := read[wire.Znode](s.do("GET /v1/znodes" + path + "?format=json").is(200))
 				if got := fmt.Sprint(z.Mode, " ", z.TTLMs); got != c.want {
-					t.Errorf("%s is %s, want %s", path, got, c.want)
+					t.Errorf("the mode and TTL of %s are %s, want %s", path, got, c.want)
 				}
 				got := read[wire.TxnDone](s.do(txn(`{"op":"get","path":"` + path + `"}`)).is(200)).Results[0]
 				if got.Mode != z.Mode || *got.TTLMs != z.TTLMs || *got.Stat != z.Stat {
-					t.Errorf("a transaction reads %s as %+v, want the mode, TTL and stat of %+v", path, got, z)
+					t.Errorf("a transaction reads %s as %s, want the mode, TTL and stat of %s", path, marshal(got), marshal(z))
 				}
 			}
 			for _, child := range read[wire.ChildrenWith](s.do("GET /v1/children/deep/er?include=stat").is(200)).Children {
 				if got := fmt.Sprint(child.Mode, " ", child.TTLMs); got != c.want {
-					t.Errorf("the child is %s, want %s", got, c.want)
+					t.Errorf("the mode and TTL of the listed child are %s, want %s", got, c.want)
 				}
 			}
 			above := read[wire.Znode](s.do("GET /v1/znodes/deep/er?format=json").is(200))
@@ -128,7 +128,7 @@ func TestRecursiveDeleteRemovesTheSubtree(t *testing.T) {
 	}
 	done := read[wire.TxnDone](s.do(txn(`{"op":"create","path":"/b/c","parents":true}`, `{"op":"delete","path":"/b","recursive":true,"version":0}`)).is(200))
 	if *done.Results[1].Deleted != 2 || done.Results[1].Stat != nil {
-		t.Errorf("the delete returned %+v, want 2 deleted znodes and no stat", done.Results[1])
+		t.Errorf("the delete returned %s, want 2 deleted znodes and no stat", marshal(done.Results[1]))
 	}
 }
 
@@ -159,7 +159,7 @@ func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	}
 	p = s.do(txn(`{"op":"delete","path":"/top/1","recursive":true}`, `{"op":"delete","path":"/top","recursive":true}`)).fails(413, wire.TooLarge)
 	if *p.Failed != 1 || *p.Limit != znode.MaxTreeDelete || p.Path != "/top" {
-		t.Errorf("the problem is %+v, want op 1 to fail for /top with the limit MaxTreeDelete", p)
+		t.Errorf("the problem is %s, want op 1 to fail for /top with the limit %d", marshal(p), znode.MaxTreeDelete)
 	}
 	if s.bytes() != before {
 		t.Error("a rejected request changed the state")
@@ -168,7 +168,7 @@ func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	// The replay omits the size, because the original one is not stored and the current one may differ.
 	p = s.do(keyed("DELETE /v1/znodes/top?recursive=true", "k")).has("Idempotent-Replayed", "true").fails(413, wire.TooLarge)
 	if p.Size != nil || *p.Limit != znode.MaxTreeDelete {
-		t.Errorf("the replayed problem is %+v, want the limit but no size", p)
+		t.Errorf("the replayed problem is %s, want the limit %d but no size", marshal(p), znode.MaxTreeDelete)
 	}
 	s.do("DELETE /v1/znodes/top?recursive=true").is(204)
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")
@@ -187,7 +187,7 @@ func TestTransactionCreatesALimitedNumberOfParents(t *testing.T) {
 	before := s.bytes()
 	p := s.do(txn(ops...)).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxParents || !strings.Contains(p.Detail, "parents") || *p.Failed >= len(ops) || s.bytes() != before {
-		t.Errorf("got the problem %+v and state changed = %t, want one op to fail with the limit %d, and no change", p, s.bytes() != before, znode.MaxParents)
+		t.Errorf("got the problem %s and state changed = %t, want one op to exceed the limit of %d parents, and no change", marshal(p), s.bytes() != before, znode.MaxParents)
 	}
 	s.do(txn(ops[:len(ops)/2]...)).is(200)
 }

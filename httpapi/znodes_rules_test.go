@@ -119,14 +119,14 @@ func TestEphemeralPutUpdatesOnlyTheSessionsOwnZnode(t *testing.T) {
 	for path, owner := range map[string]string{"/lock": ann.Owner, "/lasting": ""} {
 		p := s.do(put(path, bob)).fails(409, wire.NodeExists)
 		if p.EphemeralOwner == nil || *p.EphemeralOwner != owner || !strings.Contains(p.Detail, "in one transaction") || !strings.Contains(p.Detail, owner) || p.Path != path {
-			t.Errorf("PUT %s returned %+v, want the owner %q and the advice to use one transaction", path, p, owner)
+			t.Errorf("PUT %s returned %s, want that path, the owner %q and the advice to use one transaction", path, marshal(p), owner)
 		}
 		if strings.Contains(p.Detail, "wait until that session ends") != (owner != "") {
 			t.Errorf("the detail for %s is %q, want the advice to wait only for another session", path, p.Detail)
 		}
 	}
 	if p := s.do(strings.Replace(put("/lock", bob), "\n", "\nIf-None-Match: *\n", 1)).fails(412, wire.NodeExists); p.EphemeralOwner != nil {
-		t.Errorf("a create-only PUT returned %+v, want no ephemeral owner", p)
+		t.Errorf("a create-only PUT returned %s, want no ephemeral owner", marshal(p))
 	}
 	if s.bytes() != before {
 		t.Error("a rejected request changed the state")
@@ -186,6 +186,6 @@ func TestSessionResetListsTheOneShotWatchesThatFired(t *testing.T) {
 	}
 	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", late)).wantEvents(mark("open", late))
 	if now, _ := w.State(); len(slices.Collect(now.Sessions.Spent(owner))) != 0 {
-		t.Error("the state still keeps fired watches that the session has acknowledged")
+		t.Errorf("after the acknowledgement, the state keeps the fired watches %v, want none", slices.Collect(now.Sessions.Spent(owner)))
 	}
 }

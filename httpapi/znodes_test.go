@@ -208,7 +208,7 @@ func TestPostCreatesPlainAndSequentialZnodes(t *testing.T) {
 	} {
 		a := s.do("POST "+c.target+"?mode=persistent_sequential\n\nx").is(201).has("Location", "/v1/znodes"+c.got)
 		if w := read[wire.Written](a); w.Path != c.got || w.Stat.DataLength != 1 {
-			t.Errorf("POST %d returned %+v, want %s with 1 byte of data", i, w, c.got)
+			t.Errorf("POST %d, to %s, returned %+v, want %s with 1 byte of data", i, c.target, w, c.got)
 		}
 	}
 }

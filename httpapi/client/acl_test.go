@@ -24,37 +24,37 @@ func TestSetACLGrantsAccessWithoutRevealingHashes(t *testing.T) {
 	}
 	ctx, ann, bob := t.Context(), as("ann"), as("bob")
 	if _, err := ann.PutAs(ctx, "/a", []byte("x"), client.Any(), client.Making{ACL: "auth::cdrwa"}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("PutAs() with an ACL = %v, want nil", err)
 	}
 	if _, err := bob.Get(ctx, "/a", client.Local); !errors.Is(err, client.NoAuth) {
 		t.Errorf("bob's Get() = %v, want no_auth", err)
 	}
 	before, err := ann.ACL(ctx, "/a", client.Linearizable)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("ann's ACL() = %v, want nil", err)
 	}
 	entries, err := client.ParseACL("auth::cdrwa", "world:anyone:r")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("ParseACL() = %v, want nil", err)
 	}
 	if _, err := ann.SetACL(ctx, "/a", entries, client.Tag(before.Stat.ACLTag())); err != nil {
-		t.Fatal(err)
+		t.Fatalf("SetACL() with the current ETag = %v, want nil", err)
 	}
 	if _, err := ann.SetACL(ctx, "/a", entries, client.Tag(before.Stat.ACLTag())); !errors.Is(err, client.BadVersion) {
 		t.Errorf("SetACL() with a stale ETag = %v, want bad_version", err)
 	}
 	if z, err := bob.Get(ctx, "/a", client.Local); err != nil || string(z.Data) != "x" {
-		t.Errorf("bob's Get() = %v, %v, want x", z, err)
+		t.Errorf("after SetACL(), bob's Get() = %+v, %v, want the data x", z, err)
 	}
 	masked := func(c *client.Client) int64 {
 		tree, err := c.Tree(ctx, "/a", client.TreeQuery{WithACL: true})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Tree() with ACLs = %v, want nil", err)
 		}
 		defer tree.Close()
 		line, err := tree.Next()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("the first Next() = %v, want a line", err)
 		}
 		if n, err := client.ParseTreeLine(line); err != nil || len(n.ACL) != 2 {
 			t.Errorf("the exported line is %s (%v), want two ACL entries", line, err)

@@ -74,7 +74,7 @@ func TestConcurrentCallsFailOverOnlyFromAFaultyMember(t *testing.T) {
 				for range callers {
 					calls.Go(func() {
 						if err := sampleCalls[c.call](t.Context(), holt); client.CodeOf(err) != c.want {
-							t.Errorf("the call returned %v, want %q", err, c.want)
+							t.Errorf("the call returned %v, want the code %q", err, c.want)
 						}
 					})
 				}
@@ -145,7 +145,7 @@ func TestResultOfARequestAndItsCopy(t *testing.T) {
 			holt := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: members}})
 			err := sampleCalls[c.call](t.Context(), holt)
 			if took := time.Since(began); client.CodeOf(err) != c.want || c.wantAt > 0 && took != c.wantAt {
-				t.Errorf("%+v: the call returned %v after %v, want %q (after %v, unless that is 0)", c, err, took, c.want, c.wantAt)
+				t.Errorf("%+v: the call returned %v after %v, want the code %q (after %v, unless that is 0)", c, err, took, c.want, c.wantAt)
 			}
 		})
 	}

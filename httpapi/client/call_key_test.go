@@ -91,7 +91,7 @@ func TestWriteIsRetriedWithOneKeyUntilItsOutcomeIsKnown(t *testing.T) {
 				case c.want == "" && (err != nil || w.Replayed != c.replayed):
 					t.Errorf("Put() = %+v, %v, want success with Replayed = %v", w, err, c.replayed)
 				case c.want != "" && (!errors.As(err, &e) || !errors.Is(err, c.want) || e.Key != net.keys[0] || e.Replayed != c.replayed):
-					t.Errorf("Put() = %+v, want %s with the key %s and Replayed = %t", err, c.want, net.keys[0], c.replayed)
+					t.Errorf("Put() = %v (%#v), want %s with the key %s and Replayed = %t", err, e, c.want, net.keys[0], c.replayed)
 				}
 				if got := strings.Join(net.asked, ""); c.asked != "" && got != c.asked {
 					t.Errorf("the requests went to %s, want %s", got, c.asked)
@@ -303,7 +303,7 @@ func TestASessionIsOpenedOnce(t *testing.T) {
 	s.Lose(2)
 	one, err := c.OpenSession(t.Context(), 10*time.Second)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("OpenSession() with two lost responses = %v, want a session", err)
 	}
 	defer one.Leave()
 	var owners []string
@@ -325,12 +325,12 @@ func TestASessionIsOpenedOnce(t *testing.T) {
 
 	two, err := c.Keyed("my-session").OpenSession(t.Context(), 10*time.Second)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("OpenSession() with a new key = %v, want a session", err)
 	}
 	two.Leave()
 	three, err := c.Keyed("my-session").OpenSession(t.Context(), 10*time.Second)
 	if err != nil || three.ID != two.ID {
-		t.Fatalf("OpenSession() with the same key = %+v, %v, want the same session", three, err)
+		t.Fatalf("OpenSession() with the same key = %+v, %v, want the same session, %s", three, err, two.Owner)
 	}
 	if err := three.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -405,7 +405,7 @@ func TestDialErrorOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	}
 	_, err = c.Put(t.Context(), "/a", nil, client.Any())
 	if !errors.Is(err, client.ErrUnknown) {
-		t.Errorf("Put() = %v, want an unknown outcome", err)
+		t.Errorf("Put() with a broken connection and then a dial error = %v, want an unknown outcome", err)
 	}
 	if err := <-done; err != nil {
 		t.Errorf("the fake server failed: %v", err)
@@ -494,7 +494,7 @@ func TestASuppliedKeyMakesAnOutageAnUnknownOutcome(t *testing.T) {
 			}
 			net.steps["a"] = []step{{status: 403, code: wire.NoAuth}}
 			if _, err := c.Keyed("mine").Delete(t.Context(), "/a", client.Any()); client.CodeOf(err) != client.NoAuth {
-				t.Errorf("after the outage, Delete() = %v, want no_auth", err)
+				t.Errorf("after the outage (%s), Delete() = %v, want no_auth", cause, err)
 			}
 		})
 	}

@@ -188,7 +188,7 @@ func TestFirstSyncChoosesAnUpToDateMemberOrWarns(t *testing.T) {
 						t.Errorf("the read saw zxid %d, %v after %v, want %d within %v", zxid, err, took, c.zxid, c.within)
 					}
 					if _, err := read(t.Context(), holt); err != nil {
-						t.Errorf("the second read failed: %v", err)
+						t.Errorf("the second read failed: %v, want it to succeed", err)
 					}
 					if syncs, warnings := members.count("/v1/sync"), strings.Count(log.String(), "may be stale"); syncs != c.syncs || warnings != c.warnings {
 						t.Errorf("two reads caused %d syncs and %d warnings, want %d and %d", syncs, warnings, c.syncs, c.warnings)

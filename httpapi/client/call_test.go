@@ -47,7 +47,7 @@ func TestEveryMethodLeavesAFrozenMember(t *testing.T) {
 				}
 				want := try("b")
 				if e, ok := errors.AsType[*client.Error](want); want != nil && (!ok || e.Problem.Status == 0) {
-					t.Fatalf("the call did not reach a healthy member: %v", want)
+					t.Fatalf("without a frozen member, the call returned %v, want success or an error from the server", want)
 				}
 				if strings.HasPrefix(method.Name, "Remove") && (errors.Is(want, client.NoMember) || errors.Is(want, client.NoUser)) {
 					want = nil // The frozen member may have removed it.
@@ -156,7 +156,7 @@ func TestRestoreGivesUpOnAMemberThatFreezesDuringTheUpload(t *testing.T) {
 				return nil, r.Context().Err()
 			}}
 			if _, err := watching(t, n).Restore(t.Context(), strings.NewReader("backup"), false); !errors.Is(err, want) || n.count() != 1 {
-				t.Errorf("Restore() = %v after %d attempts, want %v after one", err, n.count(), want)
+				t.Errorf("at a member that reads up to %d bytes, Restore() = %v after %d attempts, want %v after one", accepted, err, n.count(), want)
 			}
 		}
 	})

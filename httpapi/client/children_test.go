@@ -19,7 +19,7 @@ func TestAllChildrenCanBeIteratedTwice(t *testing.T) {
 		var got []string
 		for child, err := range children {
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("pass %d yielded the error %v, want none", pass, err)
 			}
 			got = append(got, child.Name)
 		}

@@ -150,10 +150,11 @@ func TestChildrenAreListedAcrossPages(t *testing.T) {
 		var got []string
 		for child, err := range c.AllChildren(t.Context(), "/d", client.ChildrenQuery{Limit: limit, WithStat: true, WithData: true}) {
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("AllChildren() with limit %d yielded the error %v, want none", limit, err)
 			}
 			if child.Stat == nil || child.Stat.DataLength != 3 || string(child.Data) != strings.ToUpper(child.Name) {
-				t.Fatalf("got the child %+v, want a stat and its upper-case name as data", child)
+				t.Fatalf("AllChildren() with limit %d yielded %s with the data %q and the stat %+v, want its upper-case name and a length of 3",
+					limit, child.Name, child.Data, child.Stat)
 			}
 			got = append(got, child.Name)
 		}
@@ -213,7 +214,7 @@ func TestTxnSyncClusterLimitsAndSnapshotCalls(t *testing.T) {
 		t.Errorf("Cluster() = %+v, %v, want n1 as the only member and leader", cl, err)
 	}
 	if l, err := c.Limits(ctx); err != nil || l.DataBytes != znode.DefaultDataBytes {
-		t.Errorf("Limits() = %v, %v, want the default data limit", l, err)
+		t.Errorf("Limits() = %+v, %v, want the default data limit", l, err)
 	}
 	var b bytes.Buffer
 	if n, err := c.Snapshot(ctx, &b); err != nil || n < 8 || int(n) != b.Len() {

@@ -87,7 +87,7 @@ func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 				var wg sync.WaitGroup
 				wg.Go(func() {
 					if _, err := candidate.Election("/leader").Campaign(ctx, []byte("second")); err != nil {
-						t.Errorf("Campaign() = %v, want nil", err)
+						t.Errorf("the waiting candidate's Campaign() = %v, want nil", err)
 					}
 				})
 				var observed []string
@@ -105,7 +105,7 @@ func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 				}
 				time.Sleep(lifetime / 2)
 				if err := errors.Join(leader.Err(), candidate.Err(), leader.Close(ctx)); err != nil {
-					t.Errorf("a session was lost: %v", err)
+					t.Errorf("after the rotations, the sessions' Err() and the leader's Close() = %v, want nil", err)
 				}
 				wg.Wait()
 				if got, want := strings.Join(observed, ", "), "first <nil>, second <nil>"; got != want || (failures.Load() > 0) != c.failedLogins {
@@ -137,7 +137,7 @@ func TestALongPollOutlivesShortJWTs(t *testing.T) {
 			must(c.Put(t.Context(), "/ready", nil, client.CreateOnly()))
 		})
 		if _, err := c.Await(t.Context(), "/ready", "", time.Hour); err != nil {
-			t.Errorf("Await() = %v, want nil", err)
+			t.Errorf("Await() across several JWT expiries = %v, want nil", err)
 		}
 	})
 }

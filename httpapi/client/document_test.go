@@ -22,7 +22,7 @@ func TestDryRunOfADocumentWarnsOnceAndWritesNothing(t *testing.T) {
 	for i := range 202 {
 		written, err := c.PutDocument(t.Context(), fmt.Sprint("/app", i/2), "a/b: 1", client.DocumentOptions{DryRun: true})
 		if err != nil || len(written.Changes) != 3 || len(written.Warnings) != 1 {
-			t.Fatalf("PutDocument() = %+v, %v, want three changes and a warning", written, err)
+			t.Fatalf("dry run %d: PutDocument() = %+v, %v, want three changes and a warning", i, written, err)
 		}
 	}
 	if _, err := c.Get(t.Context(), "/app0", client.Local); !errors.Is(err, client.NoNode) {
@@ -49,12 +49,12 @@ func TestDocumentDecodesWholeNumbersThatFitIntoAnInteger(t *testing.T) {
 		"4.0": 4, "-1e3": -1000, "9007199254740993.0": 1<<53 + 1, "0100": 100, "+0100": 100, "0_100": 100, "-0x1F": -31, "0b11": 3,
 	} {
 		if got, err := read(text); err != nil || got != want {
-			t.Errorf("%s is read as %d, %v, want %d", text, got, err, want)
+			t.Errorf("Document() decodes %s as %d, %v, want %d", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"4.5", "8/2", "1e19", "1e999999999", "1e-9"} {
 		if got, err := read(text); err == nil {
-			t.Errorf("%s is read as %d, want an error", text, got)
+			t.Errorf("Document() decodes %s as %d, want an error", text, got)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestLeadersIgnoresPersistentChildren(t *testing.T) {
 	want := ""
 	for leader, err := range c.Leaders(t.Context(), "/a") {
 		if err != nil || leader.Path != want {
-			t.Fatalf("the leader is %+v, %v; want %q", leader, err, want)
+			t.Fatalf("Leaders() yielded %+v, %v; want the path %q", leader, err, want)
 		}
 		if want != "" {
 			return
@@ -55,7 +55,7 @@ func TestLeadersReadsOnlyTheCandidateThatWouldLead(t *testing.T) {
 	want := first
 	for leader, err := range c.Leaders(t.Context(), "/a") {
 		if err != nil || leader.Path != want {
-			t.Fatalf("the leader is %+v, %v; want %q", leader, err, want)
+			t.Fatalf("Leaders() yielded %+v, %v; want the path %q", leader, err, want)
 		}
 		if want != first {
 			break
@@ -74,7 +74,7 @@ func TestLeadersReadsOnlyTheCandidateThatWouldLead(t *testing.T) {
 		}
 	}
 	if reads != 2 {
-		t.Errorf("the observer read %d children, want the persistent one and the new leader", reads)
+		t.Errorf("the observer read %d children, want 2: the persistent one and the new leader", reads)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestLeadersIgnoresAPersistentChildThatIsDeletedBeforeItIsRead(t *testing.T)
 	want := ""
 	for leader, err := range c.Leaders(t.Context(), "/a") {
 		if err != nil || leader.Path != want {
-			t.Fatalf("the leader is %+v, %v; want %q", leader, err, want)
+			t.Fatalf("Leaders() yielded %+v, %v; want the path %q", leader, err, want)
 		}
 		if want != "" {
 			return

@@ -57,7 +57,7 @@ func callDuringOutage(t *testing.T, holt *client.Client, call string) {
 	for range 10 {
 		calls.Go(func() {
 			if err := sampleCalls[call](t.Context(), holt); err != nil {
-				t.Errorf("the call returned %v, want success", err)
+				t.Errorf("the %s call during the outage returned %v, want success", call, err)
 			}
 		})
 		time.Sleep(100 * time.Millisecond)

@@ -132,7 +132,7 @@ func TestFailoverOfReadsAndKeylessWrites(t *testing.T) {
 					_, err = cl.Keyless().Put(t.Context(), "/a", nil, client.Version(3))
 				}
 				if client.CodeOf(err) != want || (err == nil) != (want == "") {
-					t.Errorf("the call returned %v, want %q", err, want)
+					t.Errorf("the call returned %v, want the code %q", err, want)
 				}
 				if got := strings.Join(net.asked, ""); got != asked {
 					t.Errorf("the requests went to %s, want %s", got, asked)
@@ -172,7 +172,7 @@ func TestReadRetriesWithBackoffUntilItsTimeout(t *testing.T) {
 				_, err := connect(t, c.cfg).Get(t.Context(), "/a", client.Linearizable)
 				took := time.Since(began)
 				if client.CodeOf(err) != c.want || (err == nil) != (c.want == "") {
-					t.Errorf("Get() = %v, want %q", err, c.want)
+					t.Errorf("Get() = %v, want the code %q", err, c.want)
 				}
 				if took < c.least || took > c.most {
 					t.Errorf("Get() took %v, want %v to %v", took, c.least, c.most)
@@ -228,7 +228,7 @@ func TestClientStaysWithTheMemberThatResponded(t *testing.T) {
 	c := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: net}})
 	for range 3 {
 		if _, err := c.Get(t.Context(), "/a", client.Local); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Get() after requests to %v = %v, want success at b", net.asked, err)
 		}
 	}
 	if want := []string{"a", "b", "b", "b"}; !slices.Equal(net.asked, want) {

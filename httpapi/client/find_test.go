@@ -19,7 +19,7 @@ func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 		var paths []string
 		for f, err := range c.Find(t.Context(), "/copy", client.FindQuery{Text: text, In: "name"}) {
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("Find(%q) yielded the error %v, want none", text, err)
 			}
 			paths = append(paths, f.Path)
 		}

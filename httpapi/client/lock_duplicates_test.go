@@ -44,7 +44,7 @@ func TestDelayedLockRequestsChangeNothing(t *testing.T) {
 		}
 	}
 	if duplicates != 2 {
-		t.Errorf("sent %d duplicates, want 2", duplicates)
+		t.Errorf("found %d lock requests to duplicate, want 2: those of TryLock() and Unlock()", duplicates)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestLockWorksWithAMemberThatRejectsIdempotencyKeys(t *testing.T) {
 	})
 	held, err := session.Mutex("/a").Lock(t.Context())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Lock() at a member that rejects idempotency keys = %v, want nil", err)
 	}
 	if err := held.Unlock(t.Context()); err != nil {
 		t.Errorf("Unlock() = %v, want nil", err)

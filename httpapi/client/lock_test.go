@@ -83,11 +83,11 @@ func TestRemovalOfAQueueEntryIsRetriedUntilTheSessionCloses(t *testing.T) {
 			}
 			s := opened(t, h)
 			if _, err := s.Mutex("/a").TryLock(t.Context()); !errors.Is(err, client.Locked) {
-				t.Fatalf("TryLock() = %v, want Locked", err)
+				t.Fatalf("%s: TryLock() = %v, want Locked", code, err)
 			}
 			time.Sleep(3 * time.Second)
 			if err := s.Close(t.Context()); err != nil {
-				t.Fatal(err)
+				t.Fatalf("%s: Close() during the retries = %v, want nil", code, err)
 			}
 			synctest.Wait()
 			before := tries.Load()
@@ -239,13 +239,13 @@ func TestSessionCloseWaitsUpToASecondForTheRemovalOfALockQueueEntry(t *testing.T
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Second, cancel)
 			if _, err := s.Lock(ctx, "/a", client.LockOptions{}); !errors.Is(err, context.Canceled) {
-				t.Fatalf("Lock() = %v, want context.Canceled", err)
+				t.Fatalf("a removal that takes %v: Lock() = %v, want context.Canceled", delay, err)
 			}
 			synctest.Wait()
 			began := time.Now()
 			err = s.Close(t.Context())
 			if took, want := time.Since(began), min(delay, time.Second); err != nil || took != want {
-				t.Errorf("Close() = %v after %v, want nil after %v", err, took, want)
+				t.Errorf("a removal that takes %v: Close() = %v after %v, want nil after %v", delay, err, took, want)
 			}
 			if got := <-aborted; got != wantAborted {
 				t.Errorf("a removal that takes %v: aborted = %t, want %t", delay, got, wantAborted)
@@ -336,7 +336,7 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 				}
 				time.Sleep(10 * time.Second)
 				if n := strings.Count(log.String(), warning); n != 1 {
-					t.Errorf("the client warned %d times, want once", n)
+					t.Errorf("the client warned %d times, want once; the log is %q", n, log.String())
 				}
 				rejections.Store(0)
 				time.Sleep(10 * time.Minute)
@@ -367,7 +367,7 @@ func TestLockHolderWithoutReadPermissionLearnsThatItsSessionWasKilled(t *testing
 		defer s.Leave()
 		held, err := s.Lock(t.Context(), "/a", client.LockOptions{})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Lock() without the read permission = %v, want nil", err)
 		}
 		time.Sleep(10 * time.Second)
 		if err := root.KillSession(t.Context(), s.Owner); err != nil {

@@ -26,15 +26,15 @@ func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 		client.CheckOp("/none", client.CreateOnly()),
 		client.CheckOp("/a", client.Exists()),
 	}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Txn() of two creates and two checks that hold = %v, want nil", err)
 	}
 	a, err := c.Get(ctx, "/a", client.Local)
 	if err != nil || string(a.Data) != raw {
-		t.Fatalf("Get() = %q, %v, want %q", a.Data, err, raw)
+		t.Fatalf("Get() = %+v, %v, want the data %v", a, err, []byte(raw))
 	}
 	old := client.SetOp("/a", []byte("new"), client.Tag(a.Tag))
 	if _, err := c.Txn(ctx, []wire.Op{old, {Op: "set", Path: "/b", Data: &raw}}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Txn() with the current ETag and binary data = %v, want nil", err)
 	}
 	if got := s.State().Tree.Get(znode.MustPath("/b")).Data(); got != raw {
 		t.Errorf("the transaction stored %q, want %q", got, raw)
@@ -55,7 +55,7 @@ func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 	s.Apply(znode.SetOp(znode.MustPath("/b"), ""))
 	p := c.Pipeline(ctx)
 	if err := p.Send(wire.PipelineLine{Op: wire.Op{Op: "set", Path: "/b", Data: &raw}}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Send() of binary data = %v, want nil", err)
 	}
 	p.CloseSend()
 	for {

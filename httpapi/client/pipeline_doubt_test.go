@@ -120,10 +120,10 @@ func TestIncompleteLineIsNumberedAcrossReconnections(t *testing.T) {
 	defer p.Close()
 	for _, tt := range []struct{ text, code string }{{`{"op":"create","path":"/a"}`, "ok"}, {`{"txn":[`, "bad_arguments"}} {
 		if err := p.SendText([]byte(tt.text)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("SendText(%s) = %v, want nil", tt.text, err)
 		}
 		if r, err := p.Receive(); err != nil || string(r.Code) != tt.code {
-			t.Fatalf("Receive() = %s, %v, want %s", r.Text, err, tt.code)
+			t.Fatalf("Receive() for %s = %s, %v, want %s", tt.text, r.Text, err, tt.code)
 		}
 	}
 	if _, err := p.Receive(); CodeOf(err) != BadArguments || !strings.Contains(err.Error(), "line 2 ends in the middle") {

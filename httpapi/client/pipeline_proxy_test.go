@@ -161,7 +161,7 @@ func TestPipelineBehindABufferingProxy(t *testing.T) {
 	defer p.Close()
 	for i := range 3 {
 		if err := p.SendText([]byte(line(i))); err != nil {
-			t.Fatal(err)
+			t.Fatalf("line %d: SendText() = %v, want nil", i, err)
 		}
 		if r, err := p.Receive(); err != nil || r.Code != "ok" {
 			t.Fatalf("line %d: Receive() = %s, %v, want ok", i, r.Text, err)
@@ -181,6 +181,6 @@ func TestPlainPipelineBehindAProxyThatDiscards(t *testing.T) {
 	const lines = 20_000
 	n, err := sendAll(t, s, goProxy(t, s.URL), lines)
 	if n < lines && client.CodeOf(err) != client.OutcomeUnknown {
-		t.Errorf("got %d results and %v, want all results or an unknown outcome", n, err)
+		t.Errorf("got %d results and %v, want all %d results or an unknown outcome", n, err, lines)
 	}
 }

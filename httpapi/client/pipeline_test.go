@@ -49,11 +49,11 @@ func checkResults(t *testing.T, p *client.Pipeline, n int) (replayed int) {
 	for i := range n {
 		r, err := p.Receive()
 		if err != nil {
-			t.Fatalf("receiving result %d: %v", i, err)
+			t.Fatalf("Receive() of result %d of %d = %v, want nil", i, n, err)
 		}
 		res, err := r.Decode()
 		if err != nil || r.Code != "ok" || res.Line != uint64(i+1) || string(res.ID) != fmt.Sprint(i) || res.Result.Path != fmt.Sprintf("/q/n-%010d", i) {
-			t.Fatalf("result %d is %s (%v), want ok with that ID and sequence number", i, r.Text, err)
+			t.Fatalf("result %d is %s (%v), want ok for line %d, with the ID and sequence number %d", i, r.Text, err, i+1, i)
 		}
 		if res.Replayed {
 			replayed++
@@ -73,7 +73,7 @@ func TestPipelineReturnsOneResultPerLine(t *testing.T) {
 	go func() {
 		for i := range lines {
 			if err := p.Send(numbered(i)); err != nil {
-				t.Errorf("Send() = %v, want nil", err)
+				t.Errorf("Send() of line %d = %v, want nil", i+1, err)
 			}
 		}
 		p.CloseSend()
@@ -107,7 +107,7 @@ func TestPipelineSendText(t *testing.T) {
 		{`{"txn":[{"op":"get","path":"/q"}]}`, `"data":"a \"idempotency_key\" of its own"`},
 	} {
 		if err := p.SendText([]byte(tt.line)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("SendText(%s) = %v, want nil", tt.line, err)
 		}
 		r, err := p.Receive()
 		if err != nil || !strings.Contains(string(r.Text), tt.want) {
@@ -120,7 +120,7 @@ func TestPipelineSendText(t *testing.T) {
 		}
 	}
 	if c.Zxid() < uint64(s.State().Tree.Get(znode.MustPath("/q")).Stat().Mzxid) {
-		t.Errorf("Zxid() = %d, want at least that of the last write", c.Zxid())
+		t.Errorf("Zxid() = %d, want at least %d, that of the last write", c.Zxid(), s.State().Tree.Get(znode.MustPath("/q")).Stat().Mzxid)
 	}
 }
 
@@ -156,7 +156,7 @@ func TestPipelineEndsAtAnIncompleteJSONValue(t *testing.T) {
 		t.Errorf("Receive() = %s, %v, want bad_arguments that names line 2 and jq -c", r.Text, err)
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != 1 || asked.Load() != 1 {
-		t.Errorf("got %d znodes and %d requests, want 1 and 1", n, asked.Load())
+		t.Errorf("the root has %d children after %d pipeline requests, want only /q after one", n, asked.Load())
 	}
 }
 
@@ -222,7 +222,7 @@ func TestPipelineOverAConnectionThatBreaks(t *testing.T) {
 	go func() {
 		for i := range lines {
 			if err := p.Send(numbered(i)); err != nil {
-				t.Errorf("Send() = %v, want nil", err)
+				t.Errorf("Send() of line %d = %v, want nil", i+1, err)
 				return
 			}
 		}
@@ -259,7 +259,7 @@ func TestPipelineRetriesTransientErrorsAndUnknownOutcomes(t *testing.T) {
 		s.Node.Fail(fault)
 		asked := s.Node.Asked()
 		if err := p.Send(numbered(1)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("with the fault %+v, Send() = %v, want nil", fault, err)
 		}
 		eventually(t, "the line is proposed", func() bool { return s.Node.Asked() > asked })
 		s.Node.Fail(apitest.Faults{})
@@ -397,11 +397,11 @@ func TestPipelineReconnectsAfterAnIdleConnectionCloses(t *testing.T) {
 	defer p.Close()
 	for i := range 3 {
 		if err := p.Send(numbered(i)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Send() after %d closed connections = %v, want nil", i, err)
 		}
 		r, err := p.Receive()
 		if res, _ := r.Decode(); err != nil || res.Result == nil || res.Result.Path != fmt.Sprintf("/q/n-%010d", i) || res.Line != uint64(i+1) {
-			t.Fatalf("Receive() = %s, %v, want sequence number %d for the next line", r.Text, err, i)
+			t.Fatalf("Receive() = %s, %v, want sequence number %d for line %d", r.Text, err, i, i+1)
 		}
 		s.CloseClientConnections()
 	}

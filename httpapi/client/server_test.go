@@ -19,7 +19,7 @@ func TestSessionWithAServer(t *testing.T) {
 	ctx := t.Context()
 	one, err := c.OpenSession(ctx, 10*time.Second)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("OpenSession() = %v, want a session", err)
 	}
 	defer one.Leave()
 	if w, err := one.Client().Create(ctx, "/e", []byte("me"), client.Ephemeral); err != nil || w.Stat.EphemeralOwner != one.Owner {
@@ -60,14 +60,14 @@ func TestSessionWithAServer(t *testing.T) {
 	var got []string
 	for m, err := range one.Events(ctx, 0) {
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("after %q, Events() yielded the error %v, want none", got, err)
 		}
 		for _, e := range m.Events {
 			got = append(got, e.Type+" "+e.Path)
 		}
 		if len(got) == 2 && m.Kind == client.Changed {
 			if err := c.KillSession(ctx, one.Owner); err != nil {
-				t.Fatal(err)
+				t.Fatalf("KillSession() = %v, want nil", err)
 			}
 		}
 		if m.Kind == client.Ended {
@@ -100,7 +100,7 @@ func TestSessionsListsAllOpenSessions(t *testing.T) {
 	}
 	for s, err := range c.Sessions(t.Context()) {
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("after %q, Sessions() yielded the error %v, want none", got, err)
 		}
 		got = append(got, s.Owner)
 	}
@@ -121,7 +121,7 @@ func TestWatchWithAServer(t *testing.T) {
 	var got []string
 	for m, err := range c.Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}, Initial: true, Data: true}) {
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("after %q, Watch() yielded the error %v, want none", got, err)
 		}
 		got = append(got, summarize(m)+" "+string(m.Data))
 		if m.Kind == client.Open {
@@ -190,11 +190,11 @@ func TestAwaitReturnsOnAChangeOrATimeout(t *testing.T) {
 	}()
 	s.Apply(znode.PutOp(znode.MustPath("/a"), "two"))
 	if r := <-results; r.err != nil || r.z == nil || string(r.z.Data) != "two" {
-		t.Errorf("Await() = %+v, want the data two", r)
+		t.Errorf("after the write, Await() = %+v, %v, want the data two (AwaitChildren() = %+v, want it to keep waiting)", r.z, r.err, r.p)
 	}
 	s.Apply(znode.CreateOp(znode.MustPath("/b"), "", znode.Persistent))
 	if r := <-results; r.err != nil || r.p == nil || len(r.p.Children) != 2 {
-		t.Errorf("AwaitChildren() = %+v, want 2 children", r)
+		t.Errorf("after the create, AwaitChildren() = %+v, %v, want 2 children", r.p, r.err)
 	}
 	s.Apply(znode.DeleteOp(znode.MustPath("/b")))
 	if _, err := c.Await(ctx, "/b", `"0.3"`, long); !errors.Is(err, client.NoNode) {

@@ -101,7 +101,7 @@ func (s *leaseServer) requestsDuring(d time.Duration) string {
 func (s *leaseServer) requireRequests(d time.Duration, want string) {
 	s.t.Helper()
 	if got := s.requestsDuring(d); got != want {
-		s.t.Errorf("the keepalive requests within %v renewed %s sessions, want %s", d, got, want)
+		s.t.Errorf("the numbers of sessions in the keepalive requests within %v were %s, want %s", d, got, want)
 	}
 }
 
@@ -109,7 +109,7 @@ func (s *leaseServer) requireAlive(sessions []*client.Session) {
 	s.t.Helper()
 	for i, session := range sessions {
 		if err := session.Err(); err != nil {
-			s.t.Fatalf("session %d was lost: %v", i, err)
+			s.t.Fatalf("Err() of session %d = %v, want the session to be alive", i, err)
 		}
 	}
 }
@@ -182,7 +182,7 @@ func TestEndedSessionLeavesItsBatch(t *testing.T) {
 		sessions := s.open(3, 6*time.Second)
 		s.requireRequests(2*time.Second, "[3]")
 		if e, ok := errors.AsType[*client.Error](sessions[0].Err()); !isLost(sessions[0]) || !ok || e.Problem.Reason != "killed" {
-			t.Errorf("the killed session reports %v, want a loss with the reason killed", sessions[0].Err())
+			t.Errorf("the killed session has Err() = %#v and lost = %t, want a loss with the reason killed", sessions[0].Err(), isLost(sessions[0]))
 		}
 		s.requireRequests(8*time.Second, "[2 2 2 2]")
 		s.requireAlive(sessions[1:])
@@ -293,7 +293,8 @@ func TestBatchedKeepalivesSurviveAFrozenMemberAndReportAKill(t *testing.T) {
 		cluster.members["a"].frozen.Store(true)
 		time.Sleep(time.Minute)
 		if !isLost(sessions[0]) || sessions[1].Err() != nil || sessions[2].Err() != nil {
-			t.Errorf("the sessions report %v, %v and %v, want only the first to be lost", sessions[0].Err(), sessions[1].Err(), sessions[2].Err())
+			t.Errorf("the sessions report %v, %v and %v, and lost = %t for the first; want only the first to be lost",
+				sessions[0].Err(), sessions[1].Err(), sessions[2].Err(), isLost(sessions[0]))
 		}
 	})
 }
@@ -330,7 +331,8 @@ func TestARestoreIsDistinguishedFromAKill(t *testing.T) {
 				_, readErr := c.As(s.ID).Get(ctx, "/", client.Linearizable)
 				for _, err := range []error{renewals[0].Err, readErr} {
 					if e, ok := errors.AsType[*client.Error](err); !ok || e.Problem.Reason != "killed" || client.IsOutage(err) != (s == restored) {
-						t.Errorf("%s: a call in the ended session returned %v, want the reason killed and IsOutage() = %v", situation, err, s == restored)
+						t.Errorf("%s: a call in the ended session %s returned %v (%#v) with IsOutage() = %t, want the reason killed and %t",
+							situation, s.Owner, err, e, client.IsOutage(err), s == restored)
 					}
 				}
 			}

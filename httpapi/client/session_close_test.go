@@ -77,7 +77,7 @@ func TestCloseOutlastsARotationButNotARevocation(t *testing.T) {
 			before := r.liveSessions(t)
 			r.password.Store("new")
 			if err := r.session.Close(t.Context()); !errors.Is(err, client.AuthFailed) {
-				t.Fatalf("Close() = %v, want auth_failed", err)
+				t.Fatalf("Close() with the old password = %v, want auth_failed", err)
 			}
 			time.Sleep(delay)
 			r.savePassword("new")
@@ -116,7 +116,7 @@ func TestStandbyLeadsAfterAnOutageOnceTheOldLeaderHasStopped(t *testing.T) {
 				t.Errorf("the standby's Lead() = %v, %v after the outage and %v of work had ended; want success within 3 s", err, late, work)
 			}
 			if err := <-first; !errors.Is(err, client.SessionExpired) {
-				t.Errorf("the old leader's Lead() = %v, want session_expired", err)
+				t.Errorf("with %v of work, the old leader's Lead() = %v, want session_expired", work, err)
 			}
 		})
 	}

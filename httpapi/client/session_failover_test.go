@@ -45,7 +45,7 @@ func TestReadsDoNotSteerRenewalsBackToACutOffMember(t *testing.T) {
 		for range 1500 {
 			time.Sleep(10 * time.Millisecond)
 			if _, err := s.client.Limits(t.Context()); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Limits() = %v, want the cut-off member to serve the read", err)
 			}
 		}
 		s.requireAlive(sessions)

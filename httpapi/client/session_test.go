@@ -73,7 +73,7 @@ func opened(t *testing.T, h *fakeSessionCluster) *client.Session {
 	c := connect(t, client.Config{Endpoints: []string{"a", "b", "c"}, HTTP: &http.Client{Transport: h}, Timeout: 10 * time.Second})
 	s, err := c.OpenSession(t.Context(), 6*time.Second)
 	if err != nil || s.ID != secret || s.Owner != "s17" || s.Timeout != 6*time.Second {
-		t.Fatalf("OpenSession() = %+v, %v, want s17 with a timeout of 6s", s, err)
+		t.Fatalf("OpenSession() = %+v, %v, want s17 with the fake cluster's ID and a timeout of 6s", s, err)
 	}
 	t.Cleanup(s.Leave)
 	return s
@@ -162,7 +162,7 @@ func TestSessionIsLostWithoutAcknowledgement(t *testing.T) {
 				h.renewals(failing)
 				time.Sleep(6*time.Second - 2*time.Millisecond)
 				if isLost(s) || s.Err() != nil {
-					t.Fatalf("the session was lost before its timeout: %v", s.Err())
+					t.Fatalf("just before the timeout, Err() = %v and lost = %t, want a live session", s.Err(), isLost(s))
 				}
 				time.Sleep(2 * time.Millisecond)
 				if synctest.Wait(); !isLost(s) || !errors.Is(s.Err(), client.SessionExpired) || s.Left() != 0 {
@@ -251,7 +251,7 @@ func TestSessionIsLostWithTheReasonFromTheServer(t *testing.T) {
 		<-s.Lost()
 		var e *client.Error
 		if !errors.As(s.Err(), &e) || e.Problem.Reason != "killed" {
-			t.Errorf("Err() = %v, want the reason killed", s.Err())
+			t.Errorf("Err() = %v (%#v), want the reason killed", s.Err(), e)
 		}
 	})
 }
@@ -418,12 +418,12 @@ func TestSessionEvents(t *testing.T) {
 		var got []string
 		for m, err := range s.Events(t.Context(), 0) {
 			if err != nil {
-				t.Fatal(err)
+				t.Fatalf("after %q, Events() yielded the error %v, want none", got, err)
 			}
 			got = append(got, summarize(m))
 		}
 		if want := []string{"open@17", "@18", "session@30:killed"}; !slices.Equal(got, want) || !slices.Equal(h.hosts(), []string{"a since 17", "b 18 since 17"}) {
-			t.Errorf("received %q from %q, want %q from a and then from b at 18", got, h.hosts(), want)
+			t.Errorf("received %q from %q, want %q from \"a since 17\" and then \"b 18 since 17\"", got, h.hosts(), want)
 		}
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {
 			return problemOf(r, 410, wire.SessionExpired, "killed")

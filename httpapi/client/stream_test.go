@@ -133,7 +133,7 @@ func TestWatchResumesExactlyWhereverItsConnectionBreaks(t *testing.T) {
 			var got []string
 			for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}}) {
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("with a break at byte %d, the watch yielded the error %v after %q, want none", cut, err, got)
 				}
 				if m.Kind == client.Changed {
 					got = append(got, summarize(m))
@@ -203,7 +203,7 @@ func TestWatchNoticesSilence(t *testing.T) {
 		began := time.Now()
 		got, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 2)
 		if want := []string{"open@3", "@4"}; err != nil || !slices.Equal(got, want) || !slices.Equal(n.hosts(), []string{"a", "b 3"}) {
-			t.Errorf("received %q, %v from %q, want %q from a and then b", got, err, n.hosts(), want)
+			t.Errorf("received %q, %v from %q, want %q from a and then from b at zxid 3", got, err, n.hosts(), want)
 		}
 		if took := time.Since(began); took < (19+19+20)*time.Second || took > (19+19+21)*time.Second {
 			t.Errorf("the watch moved after %v, want 58s to 59s", took)
@@ -354,7 +354,7 @@ func TestShuffleSpreadsClientsOverTheMembers(t *testing.T) {
 		for range 100 {
 			c := connect(t, client.Config{Endpoints: []string{"a", "b", "c"}, Shuffle: shuffle, HTTP: &http.Client{Transport: n}})
 			if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 1); err != nil {
-				t.Fatal(err)
+				t.Fatalf("with Shuffle = %t, Watch() = %v, want a message", shuffle, err)
 			}
 		}
 		if got := slices.Compact(slices.Sorted(slices.Values(n.hosts()))); !slices.Equal(got, want) {

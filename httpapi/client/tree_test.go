@@ -43,21 +43,21 @@ func TestATreeIsReadAndLoaded(t *testing.T) {
 	s, c := serve(t)
 	done, err := c.LoadTree(t.Context(), "/copy", lines(1000), client.LoadOptions{})
 	if err != nil || done.Made != 1000 || done.Lines != 1000 || done.Replayed || done.Zxid != uint64(s.State().Zxid) {
-		t.Fatalf("LoadTree() = %+v, %v, want 1000 znodes created", done, err)
+		t.Fatalf("LoadTree() = %+v, %v, want 1000 lines and created znodes at zxid %d, without a replay", done, err, s.State().Zxid)
 	}
 	count, err := c.CountTree(t.Context(), "/copy", client.Linearizable)
 	if err != nil || count.Descendants != 999 || count.Bytes != 2890 || count.Zxid != done.Zxid {
-		t.Errorf("CountTree() = %+v, %v, want 999 descendants and 2890 bytes at the import's zxid", count, err)
+		t.Errorf("CountTree() = %+v, %v, want 999 descendants and 2890 bytes at zxid %d", count, err, done.Zxid)
 	}
 	tree, err := c.Tree(t.Context(), "/copy", client.TreeQuery{WithData: true})
 	if err != nil || tree.Zxid != done.Zxid {
-		t.Fatalf("Tree() = %v, %v, want zxid %d", tree, err, done.Zxid)
+		t.Fatalf("Tree() = %+v, %v, want zxid %d", tree, err, done.Zxid)
 	}
 	defer tree.Close()
 	for i := range 1000 {
 		line, err := tree.Next()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Next() for line %d of 1000 = %v, want nil", i, err)
 		}
 		n, err := client.ParseTreeLine(line)
 		if err != nil || string(n.Data) != fmt.Sprint(i) || n.Mode != client.Persistent || n.Stat == nil {
@@ -69,7 +69,7 @@ func TestATreeIsReadAndLoaded(t *testing.T) {
 	}
 	depth := 0
 	if tree, err = c.Tree(t.Context(), "/copy", client.TreeQuery{Depth: &depth}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("Tree() at depth 0 = %v, want nil", err)
 	}
 	defer tree.Close()
 	if line, err := tree.Next(); err != nil || strings.Contains(string(line), `"data"`) {
@@ -159,7 +159,7 @@ func TestLoadTreeWithAFailingSource(t *testing.T) {
 		return r, nil
 	}, client.LoadOptions{})
 	if err == nil || !strings.Contains(err.Error(), "the disk is gone") || client.CodeOf(err) != "" {
-		t.Errorf("LoadTree() = %v, want the source's error without a code", err)
+		t.Errorf("LoadTree() = %v with the code %q, want the source's error without a code", err, client.CodeOf(err))
 	}
 }
 
