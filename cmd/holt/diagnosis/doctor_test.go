@@ -81,7 +81,7 @@ func (c *diagnosedCluster) want(member int, want ...string) []wire.Finding {
 		}
 	}
 	if !slices.Equal(got, want) {
-		c.t.Fatalf("findings = %+v, want %q\n%s", findings, want, c.Describe())
+		c.t.Fatalf("the findings of %s are %+v, want %q\n%s", c.Name(member), findings, want, c.Describe())
 	}
 	return findings
 }
@@ -189,6 +189,7 @@ func TestFiveLeaderChangesCauseAWarningThatIsGoneAfterTenMinutes(t *testing.T) {
 func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		for _, skew := range []time.Duration{3 * time.Second, -time.Hour} {
+			c.t.Logf("the clock of %s is off by %v", c.Name(1), skew)
 			c.skew[1].Store(int64(skew))
 			c.want(0, "clock_skew warning "+c.Name(1))
 			c.want(1, "clock_skew warning "+c.Name(1))

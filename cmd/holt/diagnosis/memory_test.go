@@ -125,7 +125,8 @@ func TestASampleHasTheRatesAndPercentilesOfItsInterval(t *testing.T) {
 		t.Errorf("a member that was catching up reports %v transactions per second, want no rate", *s.Transactions)
 	}
 	if idle := newSample(2, &after, &after, 5*time.Second); idle.HTTP != (rates{}) || idle.Transactions == nil || *idle.Transactions != 0 {
-		t.Errorf("an idle interval has the sample %+v, want rates of zero", idle)
+		text, _ := json.Marshal(idle) // Unlike %+v, JSON shows the value behind the pointer.
+		t.Errorf("an idle interval has the sample %s, want HTTP and transaction rates of zero", text)
 	}
 }
 

@@ -52,8 +52,10 @@ func TestAuditLogIsReopenedAfterARenameAndFlushedAtShutdown(t *testing.T) {
 	if err := json.Unmarshal(text, &line); err != nil || line.Member != "m1" || line.Paths[0] != "/after" {
 		t.Errorf("the new file contains %q: %v, want one record of m1 for /after", text, err)
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("Stat(new audit log) = %v, %v; want the mode 0600", info, err)
+	if info, err := os.Stat(path); err != nil {
+		t.Errorf("Stat(new audit log) = %v, want the file to exist", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("the new audit log has the mode %#o, want 0600", info.Mode().Perm())
 	}
 }
 

@@ -38,8 +38,9 @@ func listenAsManager(t *testing.T, name string) *net.UnixConn {
 	return c
 }
 
-// nextNotification waits for the next message on the socket and returns it.
-func nextNotification(t *testing.T, c *net.UnixConn) string {
+// nextNotification waits for the next message on the socket and returns it. A timeout reports the awaited
+// message and the earlier ones.
+func nextNotification(t *testing.T, c *net.UnixConn, awaited string, earlier ...string) string {
 	t.Helper()
 	b := make([]byte, 4096)
 	if err := c.SetReadDeadline(time.Now().Add(processtest.Patience)); err != nil {
@@ -47,7 +48,7 @@ func nextNotification(t *testing.T, c *net.UnixConn) string {
 	}
 	n, err := c.Read(b)
 	if err != nil {
-		t.Fatalf("waiting for a notification: %v", err)
+		t.Fatalf("reading a notification after %q failed: %v, want %s", earlier, err, awaited)
 	}
 	return string(b[:n])
 }
@@ -67,13 +68,13 @@ func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 			return len(slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s != what }))
 		}
 		for count("WATCHDOG=1") < 2 || count("READY=1") < 1 || !slices.Contains(all, "STATUS=leads") {
-			if all = append(all, nextNotification(t, m)); count("WATCHDOG=1") > 200 {
+			if all = append(all, nextNotification(t, m, "two pings, READY=1 and STATUS=leads", all...)); count("WATCHDOG=1") > 200 {
 				t.Fatalf("with the socket %s, the notifications are %q, want READY=1 and STATUS=leads among them", name, all)
 			}
 		}
 		s.Signal(syscall.SIGTERM)
 		for !strings.Contains(all[len(all)-1], "STOPPING=1") {
-			all = append(all, nextNotification(t, m))
+			all = append(all, nextNotification(t, m, "STOPPING=1", all...))
 		}
 		if code, _ := s.Exit(); code != 0 || count("READY=1") != 1 {
 			t.Errorf("with the socket %s: exit status %d after the notifications %q, want 0 and exactly one READY=1", name, code, all)
@@ -91,11 +92,16 @@ func TestAMemberWithoutALeaderDoesNotReportReadiness(t *testing.T) {
 	}
 	processtest.Serve(t, "", "NOTIFY_SOCKET="+name, "WATCHDOG_USEC=600000", "HOLT_PEER_SECRET=a secret of the tests",
 		"HOLT_CLUSTER="+strings.Join(members, ","))
+	var all []string
 	alive, waits := 0, false
 	for alive < 3 || !waits {
-		switch message := nextNotification(t, m); message {
+		message := nextNotification(t, m, "three pings and the waiting status", all...)
+		all = append(all, message)
+		switch message {
 		case "WATCHDOG=1":
-			alive++
+			if alive++; alive > 200 {
+				t.Fatalf("got %d watchdog pings and no status, want \"waiting for a leader\"", alive)
+			}
 		case "STATUS=waiting for a leader":
 			waits = true
 		default:
@@ -136,10 +142,10 @@ func TestAHungMemberDoesNotPingTheWatchdog(t *testing.T) {
 		t.Errorf("the failures are %v before the successful check and %v after it, want one and none", before, after)
 	}
 	n.send("END")
-	if first := nextNotification(t, m); first != "WATCHDOG=1" {
+	if first := nextNotification(t, m, "WATCHDOG=1"); first != "WATCHDOG=1" {
 		t.Errorf("the first notification is %q, want WATCHDOG=1", first)
 	}
-	if second := nextNotification(t, m); second != "END" {
+	if second := nextNotification(t, m, "END"); second != "END" {
 		t.Errorf("the second notification is %q, want END, because only one check succeeded", second)
 	}
 }

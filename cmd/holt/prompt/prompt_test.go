@@ -73,7 +73,9 @@ func TestControlKeysAndRecallOfEarlierCommands(t *testing.T) {
 	if err != nil || string(text) != "get /a\nget /d\nget /a\n" {
 		t.Errorf("the history file contains %q, %v; want only the three completed get commands", text, err)
 	}
-	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the history file has the mode %v (%v), want 0600", info.Mode(), err)
+	if info, err := os.Stat(file); err != nil {
+		t.Errorf("Stat(history file) = %v, want the file to exist", err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("the history file has the mode %#o, want 0600", info.Mode().Perm())
 	}
 }

@@ -49,12 +49,16 @@ func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 		"added again, unmarked": bom + "änn:" + secondHash + "\n" + bob + "\n" + ann,
 	} {
 		path := fileWith(t, text)
-		if l, err := Open(path, slog.New(slog.DiscardHandler)); err != nil || l.Hash("änn") != firstHash || l.Hash("bob") != firstHash {
-			t.Errorf("%s: Open() failed or did not return both users' hashes (error: %v)", name, err)
+		if l, err := Open(path, slog.New(slog.DiscardHandler)); err != nil {
+			t.Errorf("%s: Open() = %v, want nil", name, err)
+		} else if l.Hash("änn") != firstHash || l.Hash("bob") != firstHash {
+			t.Errorf("%s: the hashes of änn and bob are %q and %q, want %q for both", name, l.Hash("änn"), l.Hash("bob"), firstHash)
 		}
 		err := Remove(path, "änn")
-		if names, readErr := Names(path); err != nil || readErr != nil || !slices.Equal(names, []string{"bob"}) || !errors.Is(Remove(path, "änn"), ErrNoUser) {
-			t.Errorf("%s: after a removal, the users are %q: %v, %v; want only bob, and ErrNoUser from a second removal", name, names, err, readErr)
+		if names, readErr := Names(path); err != nil || readErr != nil || !slices.Equal(names, []string{"bob"}) {
+			t.Errorf("%s: Remove() = %v, and then Names() = %q, %v; want only bob and no errors", name, err, names, readErr)
+		} else if err := Remove(path, "änn"); !errors.Is(err, ErrNoUser) {
+			t.Errorf("%s: a second Remove() = %v, want ErrNoUser", name, err)
 		}
 	}
 	for text, want := range map[string]string{inUTF16(binary.LittleEndian, bob): "UTF-16", "a\x1b[2J:" + firstHash: "control characters"} {

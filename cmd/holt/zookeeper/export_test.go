@@ -210,8 +210,10 @@ func TestExportLeavesNoFilesIfCanceledAndRejectsUnsuitableTargets(t *testing.T) 
 	if err := errors.Join(os.Mkdir(filepath.Join(dir, versionDir), 0o755), e.Write(t.Context(), dir, io.Discard)); err != nil {
 		t.Fatalf("writing beside myid and into an empty %s: %v", versionDir, err)
 	}
-	if info, err := os.Stat(filepath.Join(dir, versionDir)); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("the directory is %v (%v), want it to be private", info, err)
+	if info, err := os.Stat(filepath.Join(dir, versionDir)); err != nil {
+		t.Errorf("after the export, Stat(%s) = %v, want the directory to exist", versionDir, err)
+	} else if info.Mode().Perm() != 0o700 {
+		t.Errorf("the exported directory has the mode %#o, want 0700", info.Mode().Perm())
 	}
 	for _, target := range []string{dir, filepath.Join(dir, "myid"), filepath.Join(t.TempDir(), versionDir)} {
 		if err := e.Write(t.Context(), target, io.Discard); err == nil {

@@ -79,6 +79,7 @@ func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
 	}
 	_, _, err = new(runFlags).acquireLease(t.Context(), c, leaseRequest{acquire: acquire, wait: new(time.Second), retry: true})
 	if err == nil || !strings.Contains(cli.FormatError("lock", err), cause) || cli.ExitCode(err) == cli.ExitUnknown {
-		t.Errorf("acquireLease() = %v, want an error that contains %q and whose exit status is not %d (unknown outcome)", err, cause, cli.ExitUnknown)
+		t.Errorf("acquireLease() = %v with the exit status %d, want an error that contains %q and a status other than %d (unknown outcome)",
+			err, cli.ExitCode(err), cause, cli.ExitUnknown)
 	}
 }

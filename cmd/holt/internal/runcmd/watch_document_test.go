@@ -79,7 +79,7 @@ func (d *watchedDocument) poll() bool {
 	}
 	changed, err := d.filter.update(d.t.Context(), body, read)
 	if err != nil {
-		d.t.Fatal(err)
+		d.t.Fatalf("updating the filter with %s failed: %v, want it to succeed", body, err)
 	}
 	if changed {
 		d.filter.shown = d.filter.keys
@@ -149,8 +149,10 @@ func TestDocumentFilterReadsAgainIfAnEmptyKeyVanishes(t *testing.T) {
 				d.run("rm gone")
 			}
 		})
-		if !d.poll() || string(d.filter.body) != `{"value":2}` || d.poll() {
-			t.Errorf("after %q, the filter has %s, want one report of the document without that key", step, d.filter.body)
+		if reported := d.poll(); !reported || string(d.filter.body) != `{"value":2}` {
+			t.Errorf("after %q, the filter has %s (reported: %t), want a report of the document without that key", step, d.filter.body, reported)
+		} else if d.poll() {
+			t.Errorf("after %q, the filter reported %s a second time, want one report", step, d.filter.body)
 		}
 	}
 }

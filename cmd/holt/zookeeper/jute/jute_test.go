@@ -21,8 +21,8 @@ func TestValuesSurviveARoundTrip(t *testing.T) {
 		t.Fatalf("encoded %q, want %q", b, want)
 	}
 	for kind, d := range decoders(b) {
-		if !d.Bool() || d.Int() != -2 || d.Long() != 1<<40 || d.Text() != "ab" {
-			t.Errorf("%s: the decoded values differ from true, -2, 1<<40 and \"ab\"", kind)
+		if flag, n, long, text := d.Bool(), d.Int(), d.Long(), d.Text(); !flag || n != -2 || long != 1<<40 || text != "ab" {
+			t.Errorf("%s: decoded %t, %d, %#x and %q, want true, -2, 0x10000000000 and \"ab\"", kind, flag, n, long, text)
 		}
 		_, first := d.Buffer()
 		_, second := d.Buffer()

@@ -65,7 +65,7 @@ func TestDigestLoginsGrantAccessThroughACLs(t *testing.T) {
 
 		stranger.expect(codeAuthFailed, opAuth, 0, "kerberos", "")
 		stranger.wantClosed(lingerTime)
-		want(t, "session after a failed login", handshake(t, cluster.dial(0), stranger).session, stranger.session)
+		want(t, "session after a failed login", mustHandshake(t, cluster.dial(0), stranger).session, stranger.session)
 	})
 }
 
@@ -77,7 +77,7 @@ func TestALoginAppliesOnlyToLaterRequests(t *testing.T) {
 		c := cluster.connect(0)
 		c.send(create("/a", 0), auth("bob:pw"), create("/a", 0))
 		for _, result := range []code{codeNoAuth, codeOK, codeOK} {
-			want(t, "code", c.response().code, result)
+			c.wantResponse(result)
 		}
 	})
 }
@@ -101,7 +101,7 @@ func TestThePortEnforcesRequiredLogins(t *testing.T) {
 		for i := range login.MaxFailedLogins + 1 {
 			c := cluster.connectOver(cluster.dialFrom("192.0.2.66", 0))
 			if c.send(auth("bob:guess"+string(rune('a'+i))), create("/a", 0)); i < login.MaxFailedLogins {
-				want(t, "code of a wrong password", c.response().code, codeAuthFailed)
+				c.wantResponse(codeAuthFailed)
 			} else {
 				c.wantClosed(0)
 			}
@@ -133,7 +133,7 @@ func TestThePortEnforcesPolicies(t *testing.T) {
 		stranger.wantBody(stranger.ok(multi(opMulti, encode(opCheck, "/pay/missing", -1))), failedItems(codeNoAuth))
 		stranger.send(set("/", ""), get("/pay/key"), encode(opExists, "/pay/missing", false), set("/", "")) // These reads join the batch.
 		for _, result := range []code{codeOK, codeNoAuth, codeNoAuth, codeOK} {
-			want(t, "code in a batch", stranger.response().code, result)
+			stranger.wantResponse(result)
 		}
 		stranger.ok(opSetWatches, int64(0), []string{"/pay/key", "/pay/missing"}, []string{"/pay/key"}, []string{"/pay"})
 		member.ok(multi(opMulti, create("/pay/new", 0), set("/pay/key", "x"), del("/pay/key")))
@@ -161,7 +161,7 @@ func TestATokenWorksAsThePasswordUntilItIsRevoked(t *testing.T) {
 		c.silent.Store(true)
 		must(admin.RevokeToken(t.Context(), root, "solr", token.Hash.ID()))
 		c.wantClosed(time.Second)
-		c = handshake(t, cluster.dial(2), c)
+		c = mustHandshake(t, cluster.dial(2), c)
 		c.expect(codeNoAuth, get("/solr"))
 		c.expect(codeAuthFailed, auth("solr:"+token.Secret))
 	})

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -134,6 +135,7 @@ type client struct {
 	writing   chan struct{} // holds a token during a write
 	silent    atomic.Bool   // suspends the pings
 	lastHeard atomic.Int64  // in Unix nanoseconds
+	sent      sync.Map      // the requests by their int32 xids, for failure messages
 	xid       int
 	answered  int32
 	lastZxid  int64
@@ -158,7 +160,7 @@ func (c *testCluster) connectOver(conn net.Conn) *client {
 	c.t.Helper()
 	cl := handshake(c.t, conn, &client{timeout: testTimeout})
 	if cl == nil {
-		c.t.Fatalf("the handshake was not answered\n%s", c.log.String())
+		c.t.Fatalf("the handshake for a new session was not answered, want a response\n%s", c.log.String())
 	}
 	return cl
 }
@@ -193,6 +195,16 @@ func handshake(t *testing.T, conn net.Conn, previous *client) *client {
 	return c
 }
 
+// mustHandshake is like handshake, but fails the test if there is no response.
+func mustHandshake(t *testing.T, conn net.Conn, previous *client) *client {
+	t.Helper()
+	c := handshake(t, conn, previous)
+	if c == nil {
+		t.Fatalf("the handshake for session %#x with the last zxid %#x was not answered, want a response", previous.session, previous.lastZxid)
+	}
+	return c
+}
+
 func readFrame(r io.Reader) []byte {
 	d := jute.NewStreamDecoder(r, nil)
 	if body, _ := d.Buffer(); d.Err() == nil {
@@ -217,6 +229,7 @@ func (c *client) send(requests ...encoded) {
 	var b []byte
 	for _, r := range requests {
 		c.xid++
+		c.sent.Store(int32(c.xid), r)
 		b = append(b, frame(c.xid, r)...)
 	}
 	c.write(b)
@@ -229,8 +242,47 @@ func (c *client) write(b []byte) {
 	<-c.writing
 }
 
+// codeName returns ZooKeeper's name for a code, or its number if it has no name.
+func codeName(result code) string {
+	if result == codeOK {
+		return "OK"
+	}
+	if i := -int(result); i > 0 && i < len(errorKinds) && errorKinds[i].Code != "" {
+		return errorKinds[i].Code
+	}
+	return fmt.Sprint(int32(result))
+}
+
+// describe returns the xid, the opcode and the first bytes of a request, for a failure message.
+func (c *client) describe(xid int32) string {
+	v, _ := c.sent.Load(xid)
+	r, _ := v.(encoded)
+	if len(r) < 4 { // The test wrote the frame without send, or the message is an event.
+		return fmt.Sprint("xid ", xid)
+	}
+	op := opcode(binary.BigEndian.Uint32(r))
+	return fmt.Sprintf("request %d (%v, opcode %d, %.80q)", xid, op, op, r[4:])
+}
+
+// progress describes the oldest unanswered request, or else the last answered one, for a failure message.
+func (c *client) progress() string {
+	if _, ok := c.sent.Load(c.answered + 1); ok {
+		return "before the response to " + c.describe(c.answered+1)
+	}
+	if c.answered == 0 {
+		return "after the handshake"
+	}
+	return "after the response to " + c.describe(c.answered)
+}
+
 // next returns the next response or event, or nil if the connection was closed.
 func (c *client) next() *message {
+	c.t.Helper()
+	return c.receive("a message or a closed connection")
+}
+
+// receive is like next, but names the caller's expectation if the server stays silent.
+func (c *client) receive(expected string) *message {
 	c.t.Helper()
 	select {
 	case m := <-c.messages:
@@ -242,7 +294,7 @@ func (c *client) next() *message {
 		}
 		return m
 	case <-time.After(time.Minute):
-		c.t.Fatal("the server sent nothing and did not close the connection")
+		c.t.Fatalf("the connection stayed open and silent for a minute %s, want %s", c.progress(), expected)
 		return nil
 	}
 }
@@ -250,10 +302,16 @@ func (c *client) next() *message {
 // response returns the next response, and collects the events before it.
 func (c *client) response() *message {
 	c.t.Helper()
+	return c.awaitResponse("a response")
+}
+
+// awaitResponse is like response, but names the caller's expectation if no response arrives.
+func (c *client) awaitResponse(expected string) *message {
+	c.t.Helper()
 	for {
-		m := c.next()
+		m := c.receive(expected)
 		if m == nil {
-			c.t.Fatal("the connection was closed")
+			c.t.Fatalf("the connection was closed %s, want %s", c.progress(), expected)
 		}
 		if m.xid != eventXid {
 			return m
@@ -265,11 +323,11 @@ func (c *client) response() *message {
 // expect sends a request and checks the code of its response. Only a success may have a body.
 func (c *client) expect(result code, values ...any) *message {
 	c.t.Helper()
-	request := encode(values...)
-	c.send(request)
-	m := c.response()
+	c.send(encode(values...))
+	m := c.awaitResponse("the code " + codeName(result))
 	if m.code != result || result != codeOK && m.Left() > 0 {
-		c.t.Fatalf("request %.80q: got code %d with %d bytes, want code %d", request, m.code, m.Left(), result)
+		c.t.Fatalf("%s got the code %s and a body of %d bytes, want %s (and a body only with OK)",
+			c.describe(m.xid), codeName(m.code), m.Left(), codeName(result))
 	}
 	return m
 }
@@ -279,11 +337,21 @@ func (c *client) ok(values ...any) *message {
 	return c.expect(codeOK, values...)
 }
 
+// wantResponse checks the code of the next response to a request that has already been sent.
+func (c *client) wantResponse(result code) *message {
+	c.t.Helper()
+	m := c.awaitResponse("the code " + codeName(result))
+	if m.code != result {
+		c.t.Errorf("%s got the code %s, want %s", c.describe(m.xid), codeName(m.code), codeName(result))
+	}
+	return m
+}
+
 // wantBody checks the unread part of a response.
 func (c *client) wantBody(m *message, values ...any) {
 	c.t.Helper()
 	if got, expected := m.Bytes(m.Left()), encode(values...); string(got) != string(expected) {
-		c.t.Errorf("got the body %q, want %q", got, expected)
+		c.t.Errorf("%s got the body %q, want %q", c.describe(m.xid), got, expected)
 	}
 }
 
@@ -295,14 +363,24 @@ func (c *client) wantEvents(events ...string) {
 	c.events = nil
 }
 
+// wantNextEvent checks that the next message is the given event, without sending a request.
+func (c *client) wantNextEvent(event string) {
+	c.t.Helper()
+	m := c.receive("the event " + event)
+	if m == nil {
+		c.t.Fatalf("the connection was closed %s, want the event %s", c.progress(), event)
+	}
+	want(c.t, "next event", m.event(), event)
+}
+
 // wantClosed checks that the server closes the connection within the given time, and sends nothing more.
 func (c *client) wantClosed(within time.Duration) {
 	c.t.Helper()
 	start := time.Now()
-	if m := c.next(); m != nil {
-		c.t.Fatalf("got a message with xid %d and code %d instead of a closed connection", m.xid, m.code)
+	if m := c.receive("it to be closed"); m != nil {
+		c.t.Fatalf("got a message with the code %s for %s, want a closed connection", codeName(m.code), c.describe(m.xid))
 	}
 	if took := time.Since(start); took > within {
-		c.t.Errorf("the connection was closed after %v, want at most %v", took, within)
+		c.t.Errorf("closing the connection %s took %v, want at most %v", c.progress(), took, within)
 	}
 }

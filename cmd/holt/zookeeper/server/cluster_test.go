@@ -151,7 +151,7 @@ func (c *testCluster) write(ops ...znode.Op) *znode.Result {
 	c.t.Helper()
 	res, err := c.members[0].service.Write(c.t.Context(), c.superuser(), "", ops...)
 	if err != nil || res.Code != znode.OK {
-		c.t.Fatalf("write: %+v, %v", res, err)
+		c.t.Fatalf("writing as the superuser returned %+v, %v; want success", res, err)
 	}
 	return res
 }

@@ -28,7 +28,7 @@ func TestAnAbandonedHandshakeLeavesTheNewerConnectionAlone(t *testing.T) {
 		attempt.Close()
 		attemptLink.change(func() { attemptLink.peerClosed = true })
 
-		c := handshake(t, cluster.dial(leader), first)
+		c := mustHandshake(t, cluster.dial(leader), first)
 		cluster.Heal()
 		time.Sleep(HandshakeTimeout)
 		c.ok(set("/lock", "still held"))
@@ -41,9 +41,9 @@ func TestMaxSessionTimeoutAppliesOnlyToTheZooKeeperPort(t *testing.T) {
 	const limit = 40 * time.Second
 	withCluster(t, setup{server: func(c *Config) { c.MaxSessionTimeout = limit }}, func(t *testing.T, cluster *testCluster) {
 		want(t, "a timeout below the cap", cluster.connect(0).timeout, testTimeout)
-		c := handshake(t, cluster.dial(0), &client{timeout: time.Minute})
+		c := mustHandshake(t, cluster.dial(0), &client{timeout: time.Minute})
 		want(t, "timeout of a new session", c.timeout, limit)
-		c = handshake(t, cluster.dial(0), &client{timeout: time.Hour, session: c.session, password: c.password})
+		c = mustHandshake(t, cluster.dial(0), &client{timeout: time.Hour, session: c.session, password: c.password})
 		want(t, "timeout after a reconnect", c.timeout, limit)
 		want(t, "conf shows the cap", strings.Contains(cluster.word(0, "conf"), "maxSessionTimeout=40000\n"), true)
 
@@ -128,7 +128,7 @@ func TestExistsSucceedsOnTheAncestorsOfAGrant(t *testing.T) {
 
 		c.send(create("/teams/pay/a", 0), encode(opExists, "/teams", false), create("/teams/pay/b", 0))
 		for range 3 {
-			want(t, "code in a pipeline", c.response().code, codeOK)
+			c.wantResponse(codeOK)
 		}
 	})
 }

@@ -38,7 +38,7 @@ func TestManyClientsThatReconnectDuringAStallAreQueued(t *testing.T) {
 	withCluster(t, stalling, func(t *testing.T, cluster *testCluster) {
 		crowd := make([]*client, 3*limits.MaxReconnections)
 		for i := range crowd {
-			crowd[i] = handshake(t, cluster.dial(0), &client{timeout: 30 * time.Second})
+			crowd[i] = mustHandshake(t, cluster.dial(0), &client{timeout: 30 * time.Second})
 			crowd[i].conn.Close()
 		}
 		stalledUntil.Store(time.Now().Add(limits.MaxQueueWait + time.Second).UnixNano())

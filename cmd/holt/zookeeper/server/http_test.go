@@ -64,7 +64,7 @@ func TestZooKeeperAndHTTPClientsShareALockQueue(t *testing.T) {
 				acquired := make(chan int, 1)
 				first.ok(watching(opGetChildren, "/lock"))
 				go func() { acquired <- web.do("POST", "/v1/locks/lock?wait=20s"+style.query, nil) }()
-				want(t, "event", first.next().event(), "NodeChildrenChanged /lock")
+				first.wantNextEvent("NodeChildrenChanged /lock")
 
 				own := last.ok(create("/lock/"+style.prefix, znode.EphemeralSequential)).Text()
 				queue := strings.Fields(last.ok(opGetChildren, "/lock", false).names())

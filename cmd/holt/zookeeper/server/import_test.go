@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -51,7 +52,7 @@ func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 		cluster.importLock(false)
 		time.Sleep(testTimeout - 100*time.Millisecond)
 		_, waiter, _ := zooKeeperClients()
-		c := handshake(t, cluster.dial(1), waiter)
+		c := mustHandshake(t, cluster.dial(1), waiter)
 		want(t, "session", c.session, waiter.session)
 		want(t, "password", c.password, waiter.password)
 		c.ok(opSetWatches, int64(sourceZxid), 1, "/holder", 0, 1, "/")
@@ -61,7 +62,7 @@ func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 		want(t, "children", c.ok(opGetChildren, "/", false).names(), "waiter zookeeper")
 		c.wantEvents("NodeDeleted /holder", "NodeChildrenChanged /")
 		holder, _, _ := zooKeeperClients()
-		want(t, "timeout of the holder's session (0 means expired)", handshake(t, cluster.dial(0), holder).timeout, 0)
+		want(t, "timeout of the holder's session (0 means expired)", mustHandshake(t, cluster.dial(0), holder).timeout, 0)
 	})
 }
 
@@ -78,10 +79,10 @@ func TestAZooKeeperSessionGetsNoResponseBeforeTheImportAndResumesAfterIt(t *test
 		}
 		fresh := cluster.connect(0)
 		cluster.importLock(false)
-		want(t, "session", handshake(t, cluster.dial(0), holder).session, holder.session)
-		want(t, "timeout of a session that ZooKeeper had ended (0 means expired)", handshake(t, cluster.dial(0), expired).timeout, 0)
+		want(t, "session", mustHandshake(t, cluster.dial(0), holder).session, holder.session)
+		want(t, "timeout of a session that ZooKeeper had ended (0 means expired)", mustHandshake(t, cluster.dial(0), expired).timeout, 0)
 		fresh.wantClosed(testTimeout)
-		want(t, "timeout of a session from before the import (0 means expired)", handshake(t, cluster.dial(0), fresh).timeout, 0)
+		want(t, "timeout of a session from before the import (0 means expired)", mustHandshake(t, cluster.dial(0), fresh).timeout, 0)
 	})
 }
 
@@ -99,7 +100,7 @@ func TestAClientThatHasSeenMoreThanWasImportedIsTurnedAway(t *testing.T) {
 		}
 		cluster.wantLogged("the imported files end at 0x300000007")
 		holder.lastZxid = 4 << 32 // The other servers held an election.
-		c := handshake(t, cluster.dial(0), holder)
+		c := mustHandshake(t, cluster.dial(0), holder)
 		c.ok(del("/holder"))
 
 		// A second import would give the lock back to this client, after another one may have acquired it.
@@ -128,7 +129,7 @@ func TestAnImportedPasswordIsNotValidForHTTPOrAnotherSessionID(t *testing.T) {
 			{session: holder.session, password: waiter.password},
 			{session: int64(sessions.ImportedOwner(uint64(holder.session))), password: holder.password},
 		} {
-			want(t, "timeout after a wrong password", handshake(t, cluster.dial(0), wrong).timeout, 0)
+			want(t, fmt.Sprintf("timeout of session %#x after a wrong password (0 means expired)", wrong.session), mustHandshake(t, cluster.dial(0), wrong).timeout, 0)
 		}
 	})
 }

@@ -62,8 +62,8 @@ func TestAMultiIsLimitedOnlyByTheSizeOfARequest(t *testing.T) {
 		for member := range 3 {
 			c := cluster.connect(member)
 			c.send(multi(opMulti, creates...), get(block(n-1)), multi(opMulti, append(deletes, del("/missing"))...))
-			want(t, "code of the creates", c.response().code, codeOK)
-			want(t, "code of the read that follows them", c.response().code, codeOK)
+			c.wantResponse(codeOK)
+			c.wantResponse(codeOK)
 			c.wantBody(c.response(), failedItems(append(make([]code, n), codeNoNode)...))
 			want(t, "blocks after the failed multi", children((member+1)%3), n)
 			c.ok(multi(opMulti, deletes...))
@@ -104,7 +104,7 @@ func TestALongMultiWaitsForMemoryWhileShortOnesProceed(t *testing.T) {
 		short.ok(multi(opMulti, set("/", "short")))
 		want(t, "responses while the pool is full", len(long.messages), 0)
 		elsewhere.Close()
-		want(t, "code", long.response().code, codeOK)
+		long.wantResponse(codeOK)
 		want(t, "data after the long multi", short.ok(get("/")).Text(), "long")
 		synctest.Wait()
 		want(t, "units held afterwards", table.InUse(limits.MultiOps), 0)
@@ -178,7 +178,7 @@ func TestLargeWritesAreRejectedBeforeClusterVersion9(t *testing.T) {
 
 		c.send(set("/", "a"), get(long), set("/", "b"))
 		for _, result := range []code{codeOK, codeNoNode, codeOK} {
-			want(t, "code", c.response().code, result)
+			c.wantResponse(result)
 		}
 		_, err := member.service.Write(t.Context(), cluster.superuser(), "", znode.SetOp(znode.Root, mib+"x"))
 		want(t, "code for another protocol", service.ErrorOf(err).Code, service.Behind)

@@ -24,7 +24,7 @@ func TestABadFrameEndsOnlyItsConnection(t *testing.T) {
 		for _, length := range []int{-1, 0, headerBytes - 1, MaxFrameBytes + 1} {
 			c := cluster.connect(0)
 			c.conn.Write(encode(frame(1, set("/", "x")), length, "junk"))
-			want(t, "code of the request before the bad frame", c.response().code, codeOK)
+			c.wantResponse(codeOK)
 			c.wantClosed(0)
 		}
 		for _, first := range []string{"GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\x00\x00", string(frame(0, 0)), string(encode(-1))} {
@@ -182,8 +182,8 @@ func TestAFullDiskRejectsOnlyTheWritesThatGrow(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.send(create("/a", 0), get("/old"), del("/old"), multi(opMulti, create("/b", 0)))
 		for _, result := range []code{codeSystemError, codeOK, codeOK, codeSystemError} {
-			want(t, "code", c.response().code, result)
+			c.wantResponse(result)
 		}
-		handshake(t, cluster.dial(0), c).expect(codeNoNode, get("/old"))
+		mustHandshake(t, cluster.dial(0), c).expect(codeNoNode, get("/old"))
 	})
 }

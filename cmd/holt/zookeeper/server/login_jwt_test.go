@@ -118,14 +118,14 @@ func TestAnExpiredJWTClosesItsConnectionAndThenGrantsNothing(t *testing.T) {
 		c.silent.Store(true)
 		c.wantClosed(2*time.Second + service.RevocationInterval)
 
-		c = handshake(t, cluster.dial(1), c)
+		c = mustHandshake(t, cluster.dial(1), c)
 		c.ok(auth("x:" + token))
 		c.send(get("/pay"))
 		c.wantClosed(lingerTime) // Any error code would stop kazoo permanently.
 		want(t, "failed logins", failures.Load(), 0)
 
 		// The session is still there for a client that has obtained a new JWT.
-		c = handshake(t, cluster.dial(1), c)
+		c = mustHandshake(t, cluster.dial(1), c)
 		c.ok(auth("x:" + token))
 		c.ok(auth("x:" + signForPay(key, time.Hour)))
 		c.ok(get("/pay"))
@@ -154,7 +154,7 @@ func TestResendingOnlyExpiredJWTsDoesNotKeepASession(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 
-		renewed = handshake(t, cluster.dial(1), renewed)
+		renewed = mustHandshake(t, cluster.dial(1), renewed)
 		for _, credentials := range []string{expired, valid, expired} {
 			renewed.ok(auth(credentials))
 		}

@@ -41,13 +41,14 @@ func TestAccountsDoNotLockOutASASLClientWithItsOwnDigest(t *testing.T) {
 // logged in again. The Java client resends its logins in reverse order, and kazoo in any order.
 func TestAResentDigestWaitsForTheLoginThatAllowedIt(t *testing.T) {
 	for _, requireLogin := range []bool{false, true} {
+		t.Logf("logins are required: %t", requireLogin)
 		withCluster(t, new(editableUsers).setup(setup{}, requireLogin), func(t *testing.T, cluster *testCluster) {
 			c := cluster.connect(0)
 			c.ok(auth("ann:pw"))
 			c.ok(auth(fencingDigest))
 			c.ok(opCreate, "/fenced", "", 1, 31, "digest", acl.OldDigestOf("rm1.example", "8032:5512093847561").Name, 0)
 
-			c = handshake(t, cluster.dial(0), c)
+			c = mustHandshake(t, cluster.dial(0), c)
 			c.ok(auth(fencingDigest))
 			if requireLogin {
 				c.expect(codeLoginRequired, get("/fenced"))
@@ -56,7 +57,7 @@ func TestAResentDigestWaitsForTheLoginThatAllowedIt(t *testing.T) {
 			}
 			want(t, "the session waits for a login", cluster.sessionOf(c).LoginDeadline != 0, true)
 
-			c = handshake(t, cluster.dial(0), c)
+			c = mustHandshake(t, cluster.dial(0), c)
 			c.ok(auth(fencingDigest))
 			c.ok(auth("ann:pw"))
 			c.ok(get("/fenced"))

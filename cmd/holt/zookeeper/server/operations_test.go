@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -65,8 +66,8 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 		}{{encode(opCreate, "/a", nil, openACL, 0), -1}, {set("/a", ""), 0}, {encode(opSetData, "/a", nil, -1), -1}} {
 			c.ok(step.request)
 			m := c.ok(get("/a"))
-			want(t, "length of the data (-1 is null)", m.Int(), step.length)
-			want(t, "dataLength", m.stat().DataLength, 0)
+			want(t, fmt.Sprintf("after %q, length of the data (-1 is null)", step.request), m.Int(), step.length)
+			want(t, fmt.Sprintf("after %q, dataLength", step.request), m.stat().DataLength, 0)
 		}
 	})
 }
@@ -103,7 +104,8 @@ func TestRejectedRequestsChangeNothingAndKeepTheConnection(t *testing.T) {
 			codeMarshallingError: {encode(opGetData, "/a"), encode(opCreate, -5), multi(opMulti, get("/a")), multi(opMultiRead, del("/a"))},
 		} {
 			for _, request := range requests {
-				want(t, "zxid", c.expect(result, request).zxid, before)
+				m := c.expect(result, request)
+				want(t, "zxid after "+c.describe(m.xid), m.zxid, before)
 			}
 		}
 		c.ok(get("/a"), "ignored bytes")
@@ -117,8 +119,7 @@ func TestSASLAndUnknownOpcodesAreRejectedAndCloseTheConnection(t *testing.T) {
 		for op, result := range map[opcode]code{opSASL: codeAuthFailed, opCheck: codeUnimplemented, 20: codeUnimplemented, -10: codeUnimplemented, 999: codeUnimplemented} {
 			c := cluster.connect(0)
 			c.send(encode(op, "", 0))
-			m := c.response()
-			want(t, "code", m.code, result)
+			m := c.wantResponse(result)
 			if op == opSASL {
 				c.wantBody(m, encode(nil)) // The Java client needs the null token.
 			}
@@ -139,7 +140,9 @@ func TestMultiAndMultiReadReportEachItem(t *testing.T) {
 			encode(opCheck, "/a", 1), encode(opCheck, "/zookeeper", 0), del("/a/b")))
 		item := func(op opcode) {
 			t.Helper()
-			want(t, "item header", string(m.Bytes(9)), string(encode(op, false, 0)))
+			if got, header := m.Bytes(9), encode(op, false, 0); string(got) != string(header) {
+				t.Errorf("the header of the item with the opcode %d is %q, want %q", op, got, header)
+			}
 		}
 		item(opCreate)
 		want(t, "path", m.Text(), "/a")
@@ -200,6 +203,6 @@ func TestVersionsAreWidenedAcrossTheirWrapAround(t *testing.T) {
 		shown         int32
 		current, want int64
 	}{{5, 5, 5}, {4, wrap + 5, wrap + 4}, {0, wrap - 1, wrap}, {wrap - 1, wrap, wrap - 1}, {7, 3*wrap + 7, 3*wrap + 7}} {
-		want(t, "widened version", widenVersion(c.shown, c.current), c.want)
+		want(t, fmt.Sprintf("widenVersion(%d, %d)", c.shown, c.current), widenVersion(c.shown, c.current), c.want)
 	}
 }

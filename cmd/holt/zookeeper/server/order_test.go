@@ -140,8 +140,8 @@ func TestBatchedReadsShareALimit(t *testing.T) {
 			before := member.proposals.Load()
 			c.send(slices.Repeat([]encoded{set("/a", ""), encode(opSync, "/a")}, pairs)...)
 			for range 2 * pairs {
-				if m := c.next(); m.code != codeOK {
-					t.Fatalf("request %d got the code %v, want success", m.xid, m.code)
+				if m := c.response(); m.code != codeOK {
+					t.Fatalf("with %d shared reads taken, %s got the code %s, want OK", taken, c.describe(m.xid), codeName(m.code))
 				}
 			}
 			c.ok(opSync, "/a") // The last batch has been released once this is answered.
@@ -185,6 +185,9 @@ func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
 		watchedVersion, fired := int32(-1), 0
 		for responses := 0; responses < 2*rounds; {
 			m := c.next()
+			if m == nil {
+				t.Fatalf("the connection was closed %s, want %d responses", c.progress(), 2*rounds)
+			}
 			if m.zxid < position || m.xid == eventXid && m.zxid == c.lastZxid {
 				t.Fatalf("a message with xid %d and zxid %d follows zxid %d, want zxid order with each event before the responses of its zxid", m.xid, m.zxid, position)
 			}
@@ -230,7 +233,7 @@ func TestALaterEventWaitsForTheResponseToAnEarlierWrite(t *testing.T) {
 		})
 		c.ok(create("/a", 0))
 		want(t, "events before the response", fmt.Sprint(c.events), "[NodeCreated /a]")
-		want(t, "event after the response", c.next().event(), "NodeDeleted /a")
+		c.wantNextEvent("NodeDeleted /a")
 	})
 }
 
@@ -245,8 +248,8 @@ func TestPingsAreAnsweredWhileAWriteWaits(t *testing.T) {
 			t.Errorf("the client has heard nothing for %v, want at most %v", silence, testTimeout/3)
 		}
 		release()
-		want(t, "code of the write", c.response().code, codeOK)
-		want(t, "code of the read", c.response().code, codeOK)
+		c.wantResponse(codeOK)
+		c.wantResponse(codeOK)
 	})
 }
 
@@ -257,7 +260,7 @@ func TestACheckSeesAnACLThatItsPipelineHasSet(t *testing.T) {
 		c.ok(create("/a", 0))
 		check := encode(opMulti, int(opCheck), false, -1, "/a", -1, -1, true, -1)
 		c.send(encode(opSetACL, "/a", 1, 30, "world", "anyone", -1), encode(opGetChildren, "/", false), check)
-		want(t, "code of setACL", c.response().code, codeOK)
+		c.wantResponse(codeOK)
 		c.response()
 		want(t, "type of the check's result (-1 is a failure)", c.response().Int(), -1)
 	})
@@ -272,7 +275,7 @@ func TestACheckSeesTheACLOfAZnodeThatItsPipelineHasRecreated(t *testing.T) {
 		unreadable := encode(opCreate, "/a", "", 1, 30, "world", "anyone", 0)
 		c.send(del("/a"), unreadable, encode(opGetChildren, "/", false), multi(opMulti, encode(opCheck, "/a", -1)))
 		for range 3 {
-			want(t, "code", c.response().code, codeOK)
+			c.wantResponse(codeOK)
 		}
 		want(t, "type of the check's result (-1 is a failure)", c.response().Int(), -1)
 	})

@@ -28,7 +28,9 @@ func TestLongListsOfChildrenArriveIntactBetweenOtherResponses(t *testing.T) {
 		for range 4 {
 			c.send(encode(opGetChildren, "/", false), list, multi(opMultiRead, list, list))
 			want(t, "children of the root", c.response().names(), "dir zookeeper")
-			want(t, "the list is intact", c.response().names() == strings.Join(names, " "), true)
+			if got := c.response().names(); got != strings.Join(names, " ") {
+				t.Errorf("getChildren of /dir returned other names (%d of them), want the %d existing ones in order", len(strings.Fields(got)), len(names))
+			}
 			c.wantBody(c.response(), opGetChildren, false, 0, names, opGetChildren, false, 0, names, endOfItems)
 			c.ok(del("/dir/" + names[3000]))
 			names = slices.Delete(names, 3000, 3001)

@@ -74,9 +74,7 @@ func (c saslCluster) connectAs(user string) *client {
 func (c *client) wantSASLFailure(result code, request encoded) {
 	c.t.Helper()
 	c.send(request)
-	m := c.response()
-	want(c.t, "code", m.code, result)
-	c.wantBody(m, nil)
+	c.wantBody(c.wantResponse(result), nil)
 	c.wantClosed(lingerTime)
 }
 
@@ -108,7 +106,7 @@ func TestSASLNamesMatchACLsAndPolicies(t *testing.T) {
 		}
 
 		// The identity belongs to the connection, and a new one must log in again.
-		resumed := handshake(t, cluster.dial(0), kafka)
+		resumed := mustHandshake(t, cluster.dial(0), kafka)
 		resumed.expect(codeNoAuth, get("/named"))
 		resumed.ok(resumed.digestResponse("kafka", "secret"))
 		resumed.ok(get("/named"))

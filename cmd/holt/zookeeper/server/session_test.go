@@ -20,7 +20,7 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 			conn.Write(request)
 			want(t, "size of the response", len(readFrame(conn)), size)
 		}
-		c := handshake(t, cluster.dial(0), &client{timeout: time.Millisecond})
+		c := mustHandshake(t, cluster.dial(0), &client{timeout: time.Millisecond})
 		want(t, "shortest timeout", c.timeout, 2*time.Second)
 		want(t, "length of the password", len(c.password), 16)
 		want(t, "name", cluster.latest(0).Sessions.Get(znode.Owner(c.session)).Label, znode.Label{Name: "zookeeper", From: "192.0.2.1"})
@@ -28,7 +28,7 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 		for _, wrong := range []*client{
 			{session: c.session, password: strings.Repeat("x", 16)}, {session: c.session}, {session: c.session + 100, password: c.password}, {session: -1},
 		} {
-			expired := handshake(t, cluster.dial(0), wrong)
+			expired := mustHandshake(t, cluster.dial(0), wrong)
 			if expired.timeout != 0 || expired.session != 0 || expired.password != string(make([]byte, 16)) {
 				t.Errorf("resuming session %d with the password %q returned the timeout %v, the session %d and the password %q, want zeros, which mean expired",
 					wrong.session, wrong.password, expired.timeout, expired.session, expired.password)
@@ -42,7 +42,7 @@ func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 		}
 		cluster.wantLogged("has seen zxid 0x100000000")
 
-		again := handshake(t, cluster.dial(0), &client{session: c.session, password: c.password, timeout: 2 * time.Hour})
+		again := mustHandshake(t, cluster.dial(0), &client{session: c.session, password: c.password, timeout: 2 * time.Hour})
 		want(t, "session after a reconnect", again.session, c.session)
 		want(t, "timeout after a reconnect", again.timeout, time.Hour)
 		c.wantClosed(0)
@@ -58,7 +58,7 @@ func TestAReconnectFencesTheWritesOfTheOldConnection(t *testing.T) {
 		old.send(create("/lock-", znode.EphemeralSequential))
 		synctest.Wait()
 
-		c := handshake(t, cluster.dial(1), old)
+		c := mustHandshake(t, cluster.dial(1), old)
 		want(t, "children before the old write", c.ok(opGetChildren, "/", false).names(), "zookeeper")
 		release()
 		old.wantClosed(time.Second)
@@ -66,7 +66,7 @@ func TestAReconnectFencesTheWritesOfTheOldConnection(t *testing.T) {
 		want(t, "children after the old write", c.ok(opGetChildren, "/", false).names(), "zookeeper")
 
 		// An idle connection is closed too.
-		handshake(t, cluster.dial(2), c).ok(create("/new", znode.Ephemeral))
+		mustHandshake(t, cluster.dial(2), c).ok(create("/new", znode.Ephemeral))
 		c.wantClosed(sweepInterval)
 	})
 }
@@ -79,9 +79,9 @@ func TestAnUnknownOutcomeClosesTheConnectionAndStopsLaterWrites(t *testing.T) {
 			return nil, command.ErrUnknown
 		})
 		c.send(get("/"), create("/unknown", 0), encode(opWhoAmI), create("/later", 0)) // whoAmI ends the batch.
-		want(t, "code of the earlier read", c.response().code, codeOK)
+		c.wantResponse(codeOK)
 		c.wantClosed(time.Second)
-		c = handshake(t, cluster.dial(0), c)
+		c = mustHandshake(t, cluster.dial(0), c)
 		want(t, "children after the unknown outcome", c.ok(opGetChildren, "/", false).names(), "unknown zookeeper")
 	})
 }
@@ -127,10 +127,13 @@ func TestAClientOfAnIsolatedMemberTimesOutBeforeItsSessionExpires(t *testing.T) 
 				}()
 				time.Sleep(testTimeout + time.Second)
 				cluster.Isolate(follower)
-				for c.next() != nil {
+				for isolated := time.Now(); c.next() != nil; {
+					if took := time.Since(isolated); took > 5*testTimeout {
+						t.Fatalf("the member still responds %v after its isolation, want it to close the connection", took)
+					}
 				}
 				closed := time.Now()
-				want(t, "event", rival.next().event(), "NodeDeleted /lock")
+				rival.wantNextEvent("NodeDeleted /lock")
 				if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
 					t.Errorf("the client timed out %v before its session expired, want at least %v", margin, testTimeout/10)
 				}
@@ -141,7 +144,7 @@ func TestAClientOfAnIsolatedMemberTimesOutBeforeItsSessionExpires(t *testing.T) 
 				if handshake(t, cluster.dial(follower), previous) != nil {
 					t.Error("a member without a leader answered a handshake")
 				}
-				want(t, "session ID after the expiry (0 means expired)", handshake(t, cluster.dial(leader), previous).session, 0)
+				want(t, "session ID after the expiry (0 means expired)", mustHandshake(t, cluster.dial(leader), previous).session, 0)
 			})
 		})
 	}
@@ -160,7 +163,7 @@ func TestASessionLastsForItsTimeoutAfterTheLastRequest(t *testing.T) {
 			c.ok(get("/e"))
 		}
 		last := time.Now()
-		want(t, "event", other.next().event(), "NodeDeleted /e")
+		other.wantNextEvent("NodeDeleted /e")
 		if lasted := time.Since(last); lasted < testTimeout || lasted > testTimeout+time.Second {
 			t.Errorf("the session expired %v after the last request, want %v plus at most a second", lasted, testTimeout)
 		}
@@ -202,8 +205,8 @@ func TestShutdownAnswersTheWriteInFlightAndKeepsTheSession(t *testing.T) {
 		c.send(create("/e", znode.Ephemeral))
 		synctest.Wait()
 		want(t, "error of Shutdown", cluster.members[0].server.Shutdown(t.Context()), nil)
-		want(t, "code", c.response().code, codeOK)
+		c.wantResponse(codeOK)
 		c.wantClosed(0)
-		handshake(t, cluster.dial(1), c).ok(get("/e"))
+		mustHandshake(t, cluster.dial(1), c).ok(get("/e"))
 	})
 }

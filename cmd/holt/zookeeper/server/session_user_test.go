@@ -163,10 +163,10 @@ func TestAPasswordRotationKeepsTheSession(t *testing.T) {
 			password := fmt.Sprint("pw", n)
 			users.passwords.Store("ann", password)
 			c.wantClosed(time.Second)
-			c = handshake(t, cluster.dial(n%3), c)
+			c = mustHandshake(t, cluster.dial(n%3), c)
 			c.expect(codeAuthFailed, auth("ann:"+old)) // The client learns the new password only later.
 			time.Sleep(testTimeout / 2)
-			c, old = handshake(t, cluster.dial((n+1)%3), c), password
+			c, old = mustHandshake(t, cluster.dial((n+1)%3), c), password
 			c.ok(auth("ann:" + password))
 		}
 		time.Sleep(3 * testTimeout)
@@ -181,7 +181,7 @@ func TestAClientThatNeedsNoLoginKeepsItsSession(t *testing.T) {
 		mistaken, loggedOut := cluster.connect(0), cluster.connect(0)
 		mistaken.expect(codeAuthFailed, auth("ann:wrong"))
 		loggedOut.ok(auth("ann:pw"))
-		mistaken, loggedOut = handshake(t, cluster.dial(0), mistaken), handshake(t, cluster.dial(0), loggedOut)
+		mistaken, loggedOut = mustHandshake(t, cluster.dial(0), mistaken), mustHandshake(t, cluster.dial(0), loggedOut)
 		time.Sleep(3 * testTimeout)
 		mistaken.ok(get("/"))
 		loggedOut.ok(get("/"))
@@ -192,7 +192,7 @@ func TestAClientThatNeedsNoLoginKeepsItsSession(t *testing.T) {
 // keeps reconnecting. A session that logs in stays alive.
 func TestASessionThatNeverLogsInIsShortLived(t *testing.T) {
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
-		open := func() *client { return handshake(t, cluster.dial(0), &client{timeout: time.Hour}) }
+		open := func() *client { return mustHandshake(t, cluster.dial(0), &client{timeout: time.Hour}) }
 		silent, reconnecting, loggedIn := open(), open(), open()
 		loggedIn.ok(auth("ann:pw"))
 		const lease = znode.MaxProvisionalTime * time.Millisecond
@@ -289,12 +289,12 @@ func TestASlowLoginAfterALostHandshakeKeepsTheSession(t *testing.T) {
 		c := cluster.connect(0)
 		c.ok(auth("ann:pw"))
 		c.ok(create("/leader", znode.Ephemeral))
-		handshake(t, cluster.dial(1), c).conn.Close()
+		mustHandshake(t, cluster.dial(1), c).conn.Close()
 		time.Sleep(testTimeout / 3)
 
 		users.hashTime = 2 * testTimeout
 		defer time.Sleep(users.hashTime) // The hash must finish even if the test fails.
-		c = handshake(t, cluster.dial(1), c)
+		c = mustHandshake(t, cluster.dial(1), c)
 		c.ok(auth("ann:pw"))
 		c.ok(get("/leader"))
 	})
@@ -308,7 +308,7 @@ func TestSlowLoginsDoNotKeepTheSessionAfterAFailure(t *testing.T) {
 		c := cluster.connect(0)
 		c.ok(auth("ann:pw"))
 		began := time.Now()
-		handshake(t, cluster.dial(0), c).expect(codeAuthFailed, auth("ann:stale"))
+		mustHandshake(t, cluster.dial(0), c).expect(codeAuthFailed, auth("ann:stale"))
 
 		users.hashTime = testTimeout / 2
 		for n := 0; cluster.sessionOf(c) != nil && n < 15; n++ {

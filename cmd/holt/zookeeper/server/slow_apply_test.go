@@ -38,7 +38,7 @@ func (a *slowApply) delayAll(d time.Duration) {
 }
 
 func (c *testCluster) connectFor(member int, timeout time.Duration) *client {
-	return handshake(c.t, c.dial(member), &client{timeout: timeout})
+	return mustHandshake(c.t, c.dial(member), &client{timeout: timeout})
 }
 
 // Applying a closeSession takes two session timeouts, during which other clients must keep receiving responses to pings. The
@@ -63,7 +63,7 @@ func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 					}
 				}
 			}
-			want(t, "code of the write", bystanders[0].response().code, codeOK)
+			bystanders[0].wantResponse(codeOK)
 			for _, c := range bystanders {
 				c.ok(set("/", ""))
 			}
@@ -106,7 +106,7 @@ func TestTheWaitForApplyDoesNotCountAgainstALease(t *testing.T) {
 		apply.delayAll(timeout - 200*time.Millisecond)
 		writer.ok(set("/", ""))
 		time.Sleep(timeout / 2)
-		want(t, "timeout of the resumed session", handshake(t, cluster.dial(1), lost).timeout, timeout)
+		want(t, "timeout of the resumed session", mustHandshake(t, cluster.dial(1), lost).timeout, timeout)
 	})
 }
 

@@ -100,7 +100,7 @@ func TestAClientWithBufferedOutputTimesOutBeforeItsSessionExpires(t *testing.T) 
 				time.Sleep(testTimeout * 2 / 5)
 				link.setRate(max(tt.rate, 2000))
 
-				want(t, "event", rival.next().event(), "NodeDeleted /lock")
+				rival.wantNextEvent("NodeDeleted /lock")
 				if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
 					t.Errorf("the client timed out %v before its session expired, want at least %v", margin, testTimeout/10)
 				}
@@ -136,7 +136,7 @@ func TestTheResponseToCloseSessionSurvivesASlowLink(t *testing.T) {
 		c.silent.Store(true)
 		c.send(get("/config"), encode(opCloseSession))
 		c.response()
-		want(t, "code of closeSession", c.response().code, codeOK)
+		c.wantResponse(codeOK)
 	})
 }
 
@@ -202,12 +202,12 @@ func TestEventsKeepADeadClientsSessionForAtMostOneMoreTimeout(t *testing.T) {
 		c.ok(opAddWatch, "/", 0)
 		other.ok(watching(opExists, "/lock"))
 		last := time.Now()
-		for len(other.events) == 0 {
+		for len(other.events) == 0 && time.Since(last) < 5*testTimeout {
 			other.ok(set("/", ""))
 			time.Sleep(50 * time.Millisecond)
 		}
 		if lasted := time.Since(last); lasted > 2*testTimeout+time.Second {
-			t.Errorf("the session expired %v after the last request, want at most two timeouts and a second", lasted)
+			t.Errorf("the session lasted for %v after the last request, want at most %v", lasted, 2*testTimeout+time.Second)
 		}
 		if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
 			t.Errorf("the client timed out %v before its session expired, want at least %v", margin, testTimeout/10)

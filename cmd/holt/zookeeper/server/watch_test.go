@@ -40,6 +40,7 @@ func TestEachKindOfWatchFiresForItsOwnEvents(t *testing.T) {
 			}},
 			{6, []encoded{encode(opAddWatch, "/a", 0), encode(opAddWatch, "/a", 1)}, []string{"NodeDeleted /a/b", children, "NodeDeleted /a/c", children, deleted}},
 		} {
+			t.Logf("setting the watches %q after %d changes", test.watches, test.after)
 			c := cluster.connect(0)
 			for i, change := range changes {
 				if i == test.after {
@@ -74,7 +75,10 @@ func TestAnIdleClientReceivesEventsFromOtherMembers(t *testing.T) {
 		c.ok(watching(opExists, "/lock"))
 		closed := owner.ok(opCloseSession)
 		want(t, "events before the response to closeSession", len(owner.events), 1)
-		m := c.next()
+		m := c.receive("the event NodeDeleted /lock")
+		if m == nil {
+			t.Fatal("the watcher's connection was closed, want the event NodeDeleted /lock")
+		}
 		want(t, "zxid of the event", m.zxid, closed.zxid)
 		c.wantBody(m, 2, stateConnected, "/lock")
 	})
@@ -115,7 +119,7 @@ func TestSetWatchesReportsWhatChangedDuringAReconnect(t *testing.T) {
 		old.ok(multi(opMulti, create("/same", 0), create("/set", 0), create("/gone", 0), create("/parent", 0)))
 		writer.ok(multi(opMulti, set("/set", "x"), del("/gone"), create("/parent/child", 0), create("/new", 0)))
 
-		c := handshake(t, cluster.dial(1), old)
+		c := mustHandshake(t, cluster.dial(1), old)
 		c.ok(auth("bob:pw")) // Its response must not advance the last zxid that the client has seen.
 		c.ok(opSetWatches2, c.lastZxid, []string{"/same", "/set", "/gone", "/parent"}, []string{"/new", "/later"},
 			[]string{"/same", "/parent", "/gone"}, []string{"/new"}, []string{"/parent"})

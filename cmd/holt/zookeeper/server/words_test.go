@@ -82,7 +82,7 @@ func TestSensitiveFourLetterWordsAreOffByDefaultAndSrvrReportsIsolation(t *testi
 // set.
 func TestFourLetterWordsResetStatisticsButNotMetrics(t *testing.T) {
 	withCluster(t, setup{server: func(c *Config) { c.Words = []string{"*"} }}, func(t *testing.T, cluster *testCluster) {
-		handshake(t, cluster.dial(0), &client{timeout: time.Hour}).ok(set("/", "")) // This client sends no ping.
+		mustHandshake(t, cluster.dial(0), &client{timeout: time.Hour}).ok(set("/", "")) // This client sends no ping.
 		synctest.Wait()
 		want(t, "srst", cluster.word(0, "srst"), "Server stats reset.\n")
 		want(t, "crst", cluster.word(0, "crst"), "Connection stats reset.\n")
@@ -109,6 +109,7 @@ func TestConfShowsTheDataDirectoryAndPeerAddressesOnlyIfExplicitlyEnabled(t *tes
 			}
 		}}, func(t *testing.T, cluster *testCluster) {
 			conf := cluster.word(0, "conf")
+			t.Logf("with the words %q, conf = %q", chosen, conf)
 			want(t, "conf shows the directory", strings.Contains(conf, dir), chosen != nil)
 			want(t, "conf shows the address", strings.Contains(conf, "server.1=[2001:db8::1]:7071:7071:participant\n"), chosen != nil)
 			want(t, "conf shows the name", strings.Contains(conf, "server.1=m1:7071:7071:participant\n"), chosen == nil)
