@@ -64,8 +64,8 @@ func TestSetACLGrantsAccessWithoutRevealingHashes(t *testing.T) {
 		}
 		return tree.Masked()
 	}
-	if masked(ann) != 0 || masked(bob) != 1 {
-		t.Error("Masked() of the exported tree is not 0 for ann, who may see the hash, and 1 for bob, who may not")
+	if forAnn, forBob := masked(ann), masked(bob); forAnn != 0 || forBob != 1 {
+		t.Errorf("Masked() = %d for ann and %d for bob, want 0 and 1, because only ann may see the hash", forAnn, forBob)
 	}
 	page, err := bob.Children(ctx, "/", client.ChildrenQuery{WithACL: true})
 	if err != nil || len(page.Children) != 1 || page.Children[0].ACL[0].ID != "ann:x" {

@@ -271,7 +271,7 @@ func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 	s.Lose(1)
 	if done, err := c.Txn(ctx, []wire.Op{{Op: "create", Path: "/q/a"}, {Op: "get", Path: "/q"}}); err != nil || !done.Replayed ||
 		len(done.Results) != 2 || done.Results[1].Data == nil || *done.Results[1].Data != "two" {
-		t.Errorf("Txn() = %+v, %v, want a replay whose get returns two", done, err)
+		t.Errorf("Txn() = %s, %v, want a replay whose get returns two", inJSON(done), err)
 	}
 	s.Lose(1)
 	if _, err := c.DeleteTree(ctx, "/q", client.Any()); err != nil || s.State().Tree.Len() != 1 {

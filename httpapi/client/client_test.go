@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -36,6 +37,12 @@ func connect(t *testing.T, cfg client.Config) *client.Client {
 	}
 	t.Cleanup(c.Close)
 	return c
+}
+
+// inJSON formats a value for a failure message. Unlike %+v, it shows the values of pointer fields.
+func inJSON(v any) []byte {
+	b, _ := json.Marshal(v)
+	return b
 }
 
 func TestNewRejectsAnInvalidConfig(t *testing.T) {

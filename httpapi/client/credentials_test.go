@@ -146,17 +146,20 @@ func TestClientReconnectsWithTheRenewedCertificateWhenTheOldOneIsRejected(t *tes
 func TestUnusableTLSFilesAreIgnoredAndANewSubjectIsAdopted(t *testing.T) {
 	r := newTLSRig(t)
 	c := connect(t, r.cfg)
-	isCaller := func(name string) bool {
+	checkCaller := func(when, name string) {
+		t.Helper()
 		time.Sleep(300 * time.Millisecond) // until the client's copy of the files is stale
 		r.server.CloseClientConnections()
-		must(c.Sync(t.Context()))
-		return slices.Contains(must(c.WhoAmI(t.Context())), wire.Identity{Scheme: "x509", ID: "CN=" + name})
+		if _, err := c.Sync(t.Context()); err != nil {
+			t.Fatalf("%s, Sync() on a new connection = %v, want nil", when, err)
+		}
+		want := wire.Identity{Scheme: "x509", ID: "CN=" + name}
+		if ids, err := c.WhoAmI(t.Context()); err != nil || !slices.Contains(ids, want) {
+			t.Errorf("%s, WhoAmI() = %v, %v, want it to include %v", when, ids, err, want)
+		}
 	}
 	must(0, os.WriteFile(r.cfg.KeyFile, []byte("-----BEGIN"), 0o600))
-	if !isCaller("bob") {
-		t.Error("the client did not keep its certificate while the key file was incomplete")
-	}
-	if r.issue("ann"); !isCaller("ann") {
-		t.Error("the client did not switch to the new certificate")
-	}
+	checkCaller("with an incomplete key file", "bob")
+	r.issue("ann")
+	checkCaller("with a new certificate", "ann")
 }

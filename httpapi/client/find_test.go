@@ -26,8 +26,8 @@ func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 		if slices.Sort(paths); text == "0" {
 			want-- // /copy itself
 		}
-		if len(slices.Compact(paths)) != want {
-			t.Errorf("Find(%q) yielded %d matches, want %d distinct paths", text, len(paths), want)
+		if distinct := len(slices.Compact(paths)); distinct != want {
+			t.Errorf("Find(%q) yielded %d distinct paths in %d matches, want %d", text, distinct, len(paths), want)
 		}
 	}
 	var matches, failures int

@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -111,7 +110,11 @@ func queueLength(s *clienttest.Server) int64 {
 // awaitQueueLength waits until the lock queue of /a has the given length.
 func awaitQueueLength(t *testing.T, s *clienttest.Server, want int64) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the queue has %d entries", want), func() bool { return queueLength(s) == want })
+	var got int64
+	poller := testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}
+	if !poller.Until(func() bool { got = queueLength(s); return got == want }) {
+		t.Fatalf("after %v, the lock queue has %d entries, want %d", poller.Timeout, got, want)
+	}
 }
 
 // A failed TryLock and a cancelled Lock each delete their entry from the lock queue, where it would block all later

@@ -46,7 +46,7 @@ func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 		client.SetOp("/a", nil, client.Tag("no tag")), client.DeleteOp("/a", client.Tag("0.x")), client.DeleteOp("/a", client.CreateOnly()),
 	} {
 		if _, err := c.Txn(ctx, []wire.Op{op}); !errors.Is(err, client.BadArguments) {
-			t.Errorf("Txn(%+v) = %v, want bad_arguments", op, err)
+			t.Errorf("Txn(%s) = %v, want bad_arguments", inJSON(op), err)
 		}
 	}
 	if _, err := c.Txn(ctx, []wire.Op{client.DeleteOp("/a", client.Version(1))}); err != nil {
@@ -99,6 +99,6 @@ func TestPutOpCreatesOrReplaces(t *testing.T) {
 	op := client.PutOp("/a/b", nil, client.Making{Parents: true})
 	done, err := c.Txn(t.Context(), []wire.Op{op, op})
 	if err != nil || done.Results[0].Stat.Version != 0 || done.Results[1].Stat.Version != 1 {
-		t.Errorf("Txn() = %+v, %v; want the versions 0 and 1", done, err)
+		t.Errorf("Txn() = %s, %v; want the versions 0 and 1", inJSON(done), err)
 	}
 }

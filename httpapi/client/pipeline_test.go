@@ -426,8 +426,8 @@ func TestPipelineSendBlocksAtMaxUnanswered(t *testing.T) {
 		sent <- i
 	}()
 	select {
-	case <-sent:
-		t.Error("Send() accepted more than MaxUnanswered lines without blocking")
+	case n := <-sent:
+		t.Fatalf("the sender stopped after %d lines without a result, want Send() to block after %d", n, client.MaxUnanswered)
 	case <-time.After(100 * time.Millisecond):
 	}
 	s.Node.Fail(apitest.Faults{})

@@ -217,7 +217,7 @@ func TestTxnOfASession(t *testing.T) {
 	}
 	defer s.Leave()
 	if done, err := s.Client().Txn(t.Context(), []wire.Op{{Op: "create", Path: "/e", Mode: "ephemeral"}}); err != nil || done.Results[0].Stat.EphemeralOwner != s.Owner {
-		t.Errorf("Txn() = %+v, %v, want a znode that the session owns", done, err)
+		t.Errorf("Txn() = %s, %v, want a znode with the owner %s", inJSON(done), err, s.Owner)
 	}
 	if _, err := c.Txn(t.Context(), []wire.Op{{Op: "create", Path: "/f", Mode: "ephemeral"}}); !errors.Is(err, client.BadArguments) {
 		t.Errorf("Txn() without a session = %v, want bad_arguments", err)

@@ -393,7 +393,10 @@ func TestWatchDeliversTheStateAfterAnInterruptedReset(t *testing.T) {
 			holt := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: members}})
 			var kinds []string
 			for m, err := range holt.Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}, Initial: true, Since: new(uint64(5))}) {
-				if err != nil || m.Kind == client.Changed {
+				if err != nil {
+					t.Fatalf("%s: after %q, the watch yielded the error %v, want %q and then a change", c.name, kinds, err, c.want)
+				}
+				if m.Kind == client.Changed {
 					break
 				}
 				kinds = append(kinds, string(m.Kind))

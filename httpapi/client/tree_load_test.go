@@ -74,7 +74,7 @@ func TestPartialLoadIsReportedAfterTheMemberHasGone(t *testing.T) {
 		_, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{})
 		e, ok := errors.AsType[*client.Error](err)
 		if !ok || e.Code() != client.ShuttingDown || e.Problem.Loaded == nil || e.Problem.Loaded.Lines != 2 {
-			t.Errorf("LoadTree() = %v, want shutting_down after 2 lines", err)
+			t.Errorf("LoadTree() = %v (%s), want shutting_down after 2 lines", err, inJSON(e))
 		}
 	})
 }
