@@ -112,10 +112,10 @@ func (n *namespace) wantRefusal(want string, args ...string) {
 // awaitPods waits until a StatefulSet has the given number of up-to-date pods, and returns their UIDs.
 func (n *namespace) awaitPods(name string, count int) (uids []string) {
 	n.t.Helper()
-	harness.Eventually(n.t, kubetest.Patience, fmt.Sprintf("%s has %d up-to-date pods", name, count), func() bool {
+	harness.EventuallyObserved(n.t, kubetest.Patience, fmt.Sprintf("%s has %d up-to-date pods", name, count), func() (any, bool) {
 		set, want := n.get("statefulsets/"+name), fmt.Sprint(count)
 		status := set.at("status")
-		return status.text("observedGeneration") == set.text("metadata generation") &&
+		return status, status.text("observedGeneration") == set.text("metadata generation") &&
 			status.text("replicas") == want && status.text("updatedReplicas") == want && status.text("availableReplicas") == want
 	})
 	for i := range count {

@@ -140,13 +140,13 @@ func (r *localRelease) start() {
 	m.StartWithHosts(r.hosts)
 	for _, name := range []string{"startupProbe", "livenessProbe", "readinessProbe"} {
 		probe := set.pod().at("spec containers " + name + " httpGet")
-		harness.Eventually(r.t, harness.ReadyTime, "the "+name+" succeeds", func() bool {
+		harness.EventuallyObserved(r.t, harness.ReadyTime, "the "+name+" succeeds", func() (any, bool) {
 			if m.Ended() {
 				r.t.Fatalf("the member exited while the test waited for its %s:\n%s", name, m.Log)
 			}
 			// The kubelet does not verify certificates.
-			status, _ := r.get(probe.text("scheme"), probe.text("path"), &tls.Config{InsecureSkipVerify: true}, func(*http.Request) {})
-			return status == http.StatusOK
+			status, body := r.get(probe.text("scheme"), probe.text("path"), &tls.Config{InsecureSkipVerify: true}, func(*http.Request) {})
+			return fmt.Sprintf("status %d: %s", status, body), status == http.StatusOK
 		})
 	}
 }
@@ -182,9 +182,9 @@ func (r *localRelease) whoAmI(token string) (status int, body string) {
 // awaitLogin waits until a token proves the given user and group, which requires the member to have fetched the keys.
 func (r *localRelease) awaitLogin(token, user, group string) {
 	r.t.Helper()
-	harness.Eventually(r.t, kubetest.Patience, user+" logs in", func() bool {
+	harness.EventuallyObserved(r.t, kubetest.Patience, user+" logs in with the group "+group, func() (any, bool) {
 		_, body := r.whoAmI(token)
-		return strings.Contains(body, `"`+user+`"`) && strings.Contains(body, `"`+group+`"`)
+		return body, strings.Contains(body, `"`+user+`"`) && strings.Contains(body, `"`+group+`"`)
 	})
 }
 

@@ -94,16 +94,16 @@ func openProxy(t *testing.T, heading, frame string, addresses []string, args ...
 // awaitValue waits until the driver's live value has the given data and status.
 func (d *driver) awaitValue(data, status string) {
 	d.t.Helper()
-	harness.Eventually(d.t, 2*time.Minute, fmt.Sprintf("the value of %s is %s and %s", d.name, data, status), func() bool {
+	harness.EventuallyObserved(d.t, 2*time.Minute, fmt.Sprintf("the value of %s is %.100s and %s", d.name, data, status), func() (any, bool) {
 		values := d.printed("value")
-		return len(values) > 0 && slices.Equal(values[len(values)-1], []string{data, status})
+		return describeLast(values), len(values) > 0 && slices.Equal(values[len(values)-1], []string{data, status})
 	})
 }
 
 func put(t testing.TB, c *client.Client, path, data string) {
 	t.Helper()
 	_, err := c.Put(t.Context(), path, []byte(data), client.Any())
-	check(t, err)
+	requireSuccess(t, "writing "+path, err)
 }
 
 // testFollowerFails fails the follower to which the clients have their connections. Each client must keep its session and

@@ -484,8 +484,10 @@ func TestNoIncrementUnderALockIsLost(t *testing.T) {
 			before[i] = strings.Count(outputs[i].String(), "\n")
 		}
 		for i := range outputs {
-			harness.Eventually(t, harness.SettleTime, "the script at "+endpoints[i]+" makes progress", func() bool {
-				return strings.Count(outputs[i].String(), "\n") >= before[i]+n
+			what := fmt.Sprintf("the script at %s has made %d more increments", endpoints[i], n)
+			harness.EventuallyObserved(t, harness.SettleTime, what, func() (any, bool) {
+				made := strings.Count(outputs[i].String(), "\n") - before[i]
+				return fmt.Sprintf("%d increments; the scripts reported:\n%s", made, stderr.String()), made >= n
 			})
 		}
 	}

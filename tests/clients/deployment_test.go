@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -30,9 +31,10 @@ const runJobs = (signal) => sleep(600_000, null, { signal });
 ` + block("Stop cleanly", "js")
 	m := bin.NewMember(t, "a").Start().Ready()
 	awaitCandidates := func(n int) {
-		harness.Eventually(t, time.Minute, "the election has the expected candidates", func() bool {
+		t.Helper()
+		harness.EventuallyObserved(t, time.Minute, fmt.Sprintf("the election has %d candidates", n), func() (any, bool) {
 			_, _, body := m.Get("/v1/children/scheduler")
-			return strings.Count(body, "-lock-") == n
+			return body, strings.Count(body, "-lock-") == n
 		})
 	}
 	for _, args := range [][]string{{python(), "-c", inPython}, {"node", "--input-type=module", "-e", inNode}} {
@@ -43,7 +45,7 @@ const runJobs = (signal) => sleep(600_000, null, { signal });
 			awaitCandidates(ahead + 1)
 			return func() {
 				check(t, cmd.Process.Signal(syscall.SIGTERM))
-				check(t, cmd.Wait())
+				requireSuccess(t, fmt.Sprintf("the shutdown on SIGTERM of the %s candidate with %d others ahead of it", args[0], ahead), cmd.Wait())
 				awaitCandidates(ahead)
 			}
 		}

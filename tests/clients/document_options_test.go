@@ -67,7 +67,7 @@ func startDocumentClient(t *testing.T, language, url string) func(documentCall) 
 	results := json.NewDecoder(out)
 	return func(call documentCall) (result documentResult) {
 		check(t, json.NewEncoder(in).Encode(call))
-		check(t, results.Decode(&result))
+		requireSuccess(t, fmt.Sprintf("reading the result of the call %s %s", call.Method, call.Path), results.Decode(&result))
 		return result
 	}
 }
@@ -83,7 +83,7 @@ func startGoDocumentClient(t *testing.T, url string) func(documentCall) document
 		if failure, ok := errors.AsType[*client.Error](err); ok {
 			return documentResult{Code: string(failure.Code()), Message: err.Error()}
 		}
-		check(t, err)
+		requireSuccess(t, fmt.Sprintf("the call %s %s", call.Method, call.Path), err)
 		result.Log = log.String()
 		return result
 	}
@@ -151,7 +151,7 @@ func (call documentCall) inGo(ctx context.Context, c *client.Client) (result doc
 
 func parseDocument(t *testing.T, text string) (value map[string]any) {
 	t.Helper()
-	check(t, json.Unmarshal([]byte(text), &value))
+	requireSuccess(t, fmt.Sprintf("parsing %.200q as a JSON object", text), json.Unmarshal([]byte(text), &value))
 	return value
 }
 

@@ -79,9 +79,12 @@ func TestPatchesSurviveLostResponsesAndLeaders(t *testing.T) {
 		direct.Delete(ctx, fmt.Sprintf("/app/jobs/item-%010d", n-3), client.Any())
 	})
 	awaitProgress := func() {
-		for _, count := range []*atomic.Int64{counts["a"], counts["shared"], &items} {
-			before := count.Load()
-			harness.Eventually(t, 3*time.Minute, "the writers make progress", func() bool { return count.Load() > before+10 || t.Failed() })
+		for i, count := range []*atomic.Int64{counts["a"], counts["shared"], &items} {
+			name, before := []string{"a", "shared", "jobs"}[i], count.Load()
+			harness.EventuallyObserved(t, 3*time.Minute, name+" has had more than 10 new writes", func() (any, bool) {
+				writes := count.Load() - before
+				return writes, writes > 10 || t.Failed()
+			})
 		}
 	}
 	for range harness.Size(2, 10) {

@@ -242,7 +242,10 @@ func TestDocumentSwapsSurviveLostResponsesAndLeaders(t *testing.T) {
 	})
 	awaitProgress := func() {
 		swapped, written := swaps.Load(), overZooKeeper.Load()
-		harness.Eventually(t, 3*time.Minute, "the writers make progress", func() bool { return swaps.Load() > swapped+30 && overZooKeeper.Load() > written+3 })
+		harness.EventuallyObserved(t, 3*time.Minute, "more than 30 new swaps and 3 new ZooKeeper writes have succeeded", func() (any, bool) {
+			newSwaps, newWrites := swaps.Load()-swapped, overZooKeeper.Load()-written
+			return fmt.Sprintf("%d swaps and %d writes", newSwaps, newWrites), newSwaps > 30 && newWrites > 3
+		})
 	}
 	for range harness.Size(2, 10) {
 		awaitProgress()

@@ -129,7 +129,7 @@ func startDriverVia(t *testing.T, way access, language string, members []*harnes
 func (d *driver) send(words ...string) {
 	d.t.Helper()
 	_, err := fmt.Fprintln(d.stdin, strings.Join(words, " "))
-	check(d.t, err)
+	requireSuccess(d.t, fmt.Sprintf("sending %q to %s", words, d.name), err)
 }
 
 func (d *driver) signal(s syscall.Signal) {
@@ -158,11 +158,12 @@ func (d *driver) await(first string, n int) []string {
 		// Each contender must have its turn. With one address, lost responses can lead each wait back to a frozen member.
 		patience = 4 * time.Minute
 	}
-	harness.Eventually(d.t, patience, fmt.Sprintf("%s has printed %q %d times", d.name, first, n), func() bool {
+	harness.EventuallyObserved(d.t, patience, fmt.Sprintf("%s has printed %q %d times", d.name, first, n), func() (any, bool) {
 		if failed := d.printed("failed"); first != "failed" && len(failed) > 0 {
 			d.t.Fatalf("%s: a command failed while the test waited for %q: %v", d.name, first, failed)
 		}
-		return len(d.printed(first)) >= n
+		count := len(d.printed(first))
+		return fmt.Sprint(count, " times"), count >= n
 	})
 	return d.printed(first)[n-1]
 }
@@ -170,24 +171,45 @@ func (d *driver) await(first string, n int) []string {
 // eventually waits for a condition, and fails the test as soon as a command fails.
 func (d *driver) eventually(what string, holds func() bool) {
 	d.t.Helper()
-	harness.Eventually(d.t, 2*time.Minute, d.name+" "+what, func() bool {
-		if holds() {
-			return true
-		}
-		if failed := d.printed("failed"); len(failed) > 0 {
-			d.t.Fatalf("%s: a command failed: %v", d.name, failed)
-		}
-		return false
-	})
+	harness.Eventually(d.t, 2*time.Minute, d.name+" "+what, func() bool { return holds() || d.stopAtFailure(what) })
+}
+
+// stopAtFailure fails the test if a command has failed. Otherwise, it returns false, so that a wait continues.
+func (d *driver) stopAtFailure(awaited string) bool {
+	d.t.Helper()
+	if failed := d.printed("failed"); len(failed) > 0 {
+		d.t.Fatalf("a command failed while the test waited until %s %s: %v", d.name, awaited, failed)
+	}
+	return false
 }
 
 // awaitLast waits until the last line that begins with the given word continues with the other words.
 func (d *driver) awaitLast(first string, want ...string) {
 	d.t.Helper()
-	d.eventually(fmt.Sprintf("has printed %s %q", first, want), func() bool {
+	what := fmt.Sprintf("has printed %s %q", first, want)
+	harness.EventuallyObserved(d.t, 2*time.Minute, d.name+" "+what, func() (any, bool) {
 		lines := d.printed(first)
-		return len(lines) > 0 && slices.Equal(lines[len(lines)-1], want)
+		return describeLast(lines), len(lines) > 0 && slices.Equal(lines[len(lines)-1], want) || d.stopAtFailure(what)
 	})
+}
+
+// describeLast formats the last of a driver's lines for a failure message.
+func describeLast(lines [][]string) string {
+	if len(lines) == 0 {
+		return "no such line"
+	}
+	return fmt.Sprintf("%.100q", lines[len(lines)-1])
+}
+
+// awaitFailedRead waits until the command "get" has ended, and checks that it has failed.
+func (d *driver) awaitFailedRead(source string) {
+	d.t.Helper()
+	harness.Eventually(d.t, time.Minute, d.name+" has ended its read "+source, func() bool {
+		return len(d.printed("failed"))+len(d.printed("got")) > 0
+	})
+	if got := d.printed("got"); len(got) > 0 {
+		d.t.Errorf("%s read %q %s, want the read to fail", d.name, got, source)
+	}
 }
 
 // forget discards the lines that the driver has printed.

@@ -3,6 +3,7 @@ package clients
 import (
 	"bufio"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -33,11 +34,14 @@ func TestExampleStartsWithOneCommand(t *testing.T) {
 	t.Parallel()
 	log := harness.NewLog(t, "example")
 	script := `export "` + pathWithHolt() + `" TMPDIR=$PWD
+		fail() { echo "$1"; exit 1; }
 		"` + exampleFile("run") + `" &
-		curl -sf --retry 60 --retry-delay 1 --retry-all-errors localhost:8080 | grep Hello || exit 1
-		curl -sf "localhost:7070/v1/znodes/shop/last/report?wait=1m" || exit 1
+		curl -sf --retry 60 --retry-delay 1 --retry-all-errors localhost:8080 | grep Hello || fail "the application did not respond with Hello"
+		curl -sf "localhost:7070/v1/znodes/shop/last/report?wait=1m" || fail "the worker wrote no report within a minute"
 		kill $!; wait
-		! holt health && ! curl -s localhost:8080 && [ -z "$(ls -d tmp.*)" ]`
+		! holt health || fail "holt responds after SIGTERM, want it stopped"
+		! curl -s localhost:8080 || fail "the application responds after SIGTERM, want it stopped"
+		[ -z "$(ls -d tmp.*)" ] || fail "the temporary directory exists after SIGTERM, want it removed"`
 	if status := bin.Shell(t, log, t.TempDir(), script).Exit(3 * time.Minute); status != 0 {
 		t.Errorf("the script exited with status %d, want 0", status)
 	}
@@ -59,7 +63,7 @@ func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 		check(t, cmd.Start())
 		t.Cleanup(func() { cmd.Wait() })
 		firstLine, err = bufio.NewReader(out).ReadString('\n')
-		check(t, err)
+		requireSuccess(t, fmt.Sprintf("reading the first line of %s %q", name, args), err)
 		return cmd, strings.TrimSpace(firstLine)
 	}
 	first, _ := start(python(), exampleFile("app.py"), "0")
@@ -71,33 +75,40 @@ func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 		Instances             []string
 	}
 	decode := func(res *http.Response, err error) (r response) {
-		check(t, err)
+		requireSuccess(t, "a request to the shop", err)
 		defer res.Body.Close()
-		check(t, json.NewDecoder(res.Body).Decode(&r))
+		requireSuccess(t, "decoding the shop's response with the status "+res.Status, json.NewDecoder(res.Body).Decode(&r))
 		return r
 	}
 	c := harness.NewClient(t, cluster.URLs(0)...)
 	awaitJob := func(kind, atLeast string) {
 		t.Helper()
-		harness.Eventually(t, 2*time.Minute, "the worker has processed the "+kind, func() bool {
+		harness.EventuallyObserved(t, 2*time.Minute, fmt.Sprintf("the last processed %s is at least %q", kind, atLeast), func() (any, bool) {
 			last, err := c.Get(t.Context(), "/shop/last/"+kind, client.Local)
-			return err == nil && string(last.Data) >= atLeast
+			if err != nil {
+				return err, false
+			}
+			return string(last.Data), string(last.Data) >= atLeast
 		})
 	}
 	wantWorking := func(greeting string, instances int) {
 		t.Helper()
 		var job string
-		harness.Eventually(t, 2*time.Minute, "the shop says "+greeting+" and takes an order", func() bool {
-			if status := decode(http.Get(url)); status.Greeting == greeting && len(status.Instances) == instances && slices.Contains(status.Instances, status.Leader) {
+		what := fmt.Sprintf("the shop says %s, has %d instances of which one leads, and takes an order", greeting, instances)
+		harness.EventuallyObserved(t, 2*time.Minute, what, func() (any, bool) {
+			status := decode(http.Get(url))
+			if status.Greeting == greeting && len(status.Instances) == instances && slices.Contains(status.Instances, status.Leader) {
 				job = decode(http.Post(url, "", nil)).Job
 			}
-			return job != ""
+			return status, job != ""
 		})
 		awaitJob("order", job)
 	}
 	run := func(script string) (lastLine string) {
-		out, err := command(t, env, "sh", "-c", script).Output()
-		check(t, err)
+		cmd := command(t, env, "sh", "-c", script)
+		cmd.Stderr = harness.NewLog(t, script)
+		out, err := cmd.Output()
+		requireSuccess(t, "running "+script, err)
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 		return lines[len(lines)-1]
 	}
@@ -125,5 +136,5 @@ func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 	awaitJob("report", "")
 
 	check(t, worker.Process.Signal(syscall.SIGTERM))
-	check(t, worker.Wait())
+	requireSuccess(t, "the worker's shutdown on SIGTERM", worker.Wait())
 }

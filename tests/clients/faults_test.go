@@ -44,7 +44,7 @@ func create(t testing.TB, c *client.Client, paths ...string) {
 	t.Helper()
 	for _, path := range paths {
 		_, err := c.Create(t.Context(), path, nil, client.Persistent)
-		check(t, err)
+		requireSuccess(t, "creating "+path, err)
 	}
 }
 
@@ -162,8 +162,10 @@ func checkWrites(t *testing.T, d *driver, log []logEntry) {
 // checkEvents verifies that the watch has reported every entry once and in order.
 func checkEvents(t *testing.T, d *driver, log []logEntry) {
 	t.Helper()
-	harness.Eventually(t, time.Minute, fmt.Sprintf("%s has seen the last entry", d.language), func() bool {
-		return slices.ContainsFunc(d.printed("created"), func(words []string) bool { return words[0] == log[len(log)-1].path })
+	last := log[len(log)-1].path
+	harness.EventuallyObserved(t, time.Minute, fmt.Sprintf("%s has seen the last entry, %s", d.language, last), func() (any, bool) {
+		created := d.printed("created")
+		return describeLast(created), slices.ContainsFunc(created, func(words []string) bool { return words[0] == last })
 	})
 	for i, words := range d.printed("created") {
 		if i >= len(log) || words[0] != log[i].path {

@@ -37,7 +37,7 @@ func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
 			check(t, runner.Start())
 			defer func() { _ = runner.Wait() }() // It reports the signal.
 			url, err := bufio.NewReader(output).ReadString('\n')
-			check(t, err)
+			requireSuccess(t, "reading the URL of the server that the fixture starts", err)
 			countDirectories := func() int {
 				entries, err := filepath.Glob(filepath.Join(temporary, "holt-test-*"))
 				check(t, err)

@@ -15,9 +15,10 @@ with holt.Client(sys.argv[1], timeout=120) as client, client.watch("/python") as
     for byte in b'\0', b'"', b'\xff':
         value = byte * (16 << 20)
         client.put("/python", value)
-        assert client.get("/python").data == value and next(watch).data == value
+        assert client.get("/python").data == value, f"get() did not return the written 16 MiB of {byte}"
+        assert next(watch).data == value, f"the event of put() lacks the written 16 MiB of {byte}"
         client.transaction().set("/python", value).commit()
-        assert next(watch).data == value
+        assert next(watch).data == value, f"the event of the transaction lacks the written 16 MiB of {byte}"
 `},
 	"typescript": {"--input-type=module", "-e", `
 import assert from "node:assert";
@@ -27,9 +28,10 @@ const watch = (await client.watch("/typescript"))[Symbol.asyncIterator]();
 for (const byte of [0, 0x22, 0xff]) {
   const value = Buffer.alloc(16 << 20, byte);
   await client.put("/typescript", value);
-  assert(value.equals((await client.get("/typescript")).data) && value.equals((await watch.next()).value.data));
+  assert(value.equals((await client.get("/typescript")).data), "get() did not return the written 16 MiB of the byte " + byte);
+  assert(value.equals((await watch.next()).value.data), "the event of put() lacks the written 16 MiB of the byte " + byte);
   await client.transaction().set("/typescript", value).commit();
-  assert(value.equals((await watch.next()).value.data));
+  assert(value.equals((await watch.next()).value.data), "the event of the transaction lacks the written 16 MiB of the byte " + byte);
 }
 await client.close();
 `},

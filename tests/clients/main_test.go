@@ -64,7 +64,7 @@ func shell(dir, script string) error {
 	cmd := exec.Command("bash", "-euc", script)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "ROOT="+bin.Root, "PYTHON="+python())
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w\n%s", script, err, out)
+		return fmt.Errorf("this script ended with %w, want success:\n%s\nIt printed:\n%s", err, script, out)
 	}
 	return nil
 }
@@ -102,5 +102,13 @@ func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// requireSuccess is like check, but for an action that is under test. The failure message names the action.
+func requireSuccess(t testing.TB, action string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s failed: %v, want it to succeed", action, err)
 	}
 }

@@ -75,7 +75,7 @@ deleted /app/counter
 		t.Errorf("the examples ended with %v and printed:\n%s\nwant:\n%s", err, out, want)
 	}
 	_, err = m.Client().Get(t.Context(), "/app/printed", client.Linearizable)
-	check(t, err)
+	requireSuccess(t, "reading /app/printed, which the examples create,", err)
 }
 
 // The Python examples in docs/clients.md run as one program and print the expected output. The section Recipes must

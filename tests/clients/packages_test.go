@@ -55,7 +55,7 @@ func runSuite(t *testing.T, server *harness.Binary, name string, args ...string)
 	cmd := command(t, suiteEnvironment(t, server), name, args...)
 	log := harness.NewLog(t, args[len(args)-1])
 	cmd.Stdout, cmd.Stderr = log, log
-	check(t, cmd.Run())
+	requireSuccess(t, "the test suite "+args[len(args)-1], cmd.Run())
 }
 
 func runPythonSuite(t *testing.T, server *harness.Binary) {
@@ -89,7 +89,8 @@ func TestTypeScriptPackageInACommonJSProject(t *testing.T) {
 		"$ROOT/httpapi/clients/typescript/node_modules/.bin/tsc" --strict --target es2022 --module node16 common.cts
 		flag=--no-experimental-require-module
 		node $flag --eval "" 2>/dev/null || flag=
-		[ "$(HOLT_ENDPOINTS=`+m.URL+` node $flag common.cjs)" = / ]`))
+		printed=$(HOLT_ENDPOINTS=`+m.URL+` node $flag common.cjs)
+		[ "$printed" = / ] || { echo "the program printed '$printed', want /"; exit 1; }`))
 }
 
 // The current client libraries pass their test suites, and the scenarios for write outcomes and lost locks, against servers

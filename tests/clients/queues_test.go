@@ -248,7 +248,7 @@ func runWorkers(t *testing.T, random *rand.Rand, workers []*queueWorker) {
 	add := client.CreateOp("/jobs/item-", fmt.Append(nil, jobTime.Seconds()), client.Making{Mode: client.PersistentSequential})
 	// feedUntil keeps a small backlog until a condition holds. The items of a batch share their ID.
 	feedUntil := func(what string, done func() bool) {
-		harness.Eventually(t, 2*time.Minute, what, func() bool {
+		harness.EventuallyObserved(t, 2*time.Minute, what, func() (any, bool) {
 			q, err := c.QueueStatus(t.Context(), "/jobs", "", client.Local)
 			if err == nil && q.Ready <= int64(len(workers)) {
 				batch, err := c.Txn(t.Context(), slices.Repeat([]wire.Op{add}, 3))
@@ -257,7 +257,7 @@ func runWorkers(t *testing.T, random *rand.Rand, workers []*queueWorker) {
 					uids[item.Path] = wire.ItemUID(batch.Zxid, item.Path)
 				}
 			}
-			return done()
+			return fmt.Sprintf("QueueStatus() = %+v, %v", q, err), done()
 		})
 	}
 	awaitClaim := func(w *queueWorker) {
@@ -313,7 +313,9 @@ func checkJobs(t *testing.T, c *client.Client, since uint64, uids map[string]str
 	finished := map[string]int{}
 	claims, jobs := 0, len(uids)
 	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: []string{"/jobs", "/results"}, Recursive: true, Since: &since}) {
-		check(t, err)
+		if err != nil {
+			t.Fatalf("the watch ended with %v while these jobs were unfinished, want all of them finished: %v", err, uids)
+		}
 		var results, want, released []string
 		for _, e := range m.Events {
 			switch item, isClaim := strings.CutSuffix(e.Path, "/taken"); {

@@ -445,9 +445,12 @@ func (r *trial) awaitMembers() {
 
 func (r *trial) awaitChildren(path string, n int) {
 	r.t.Helper()
-	harness.Eventually(r.t, 2*time.Minute, fmt.Sprintf("%s has %d children", path, n), func() bool {
+	harness.EventuallyObserved(r.t, 2*time.Minute, fmt.Sprintf("%s has %d children", path, n), func() (any, bool) {
 		z, err := r.direct.Stat(r.t.Context(), path, client.Linearizable)
-		return err == nil && z.Stat.NumChildren == int64(n) || n == 0 && client.CodeOf(err) == client.NoNode
+		if err != nil {
+			return err, n == 0 && client.CodeOf(err) == client.NoNode
+		}
+		return z.Stat.NumChildren, z.Stat.NumChildren == int64(n)
 	})
 }
 

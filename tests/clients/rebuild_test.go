@@ -78,7 +78,10 @@ func (d *drill) awaitClients(mode string) {
 		client.awaitValue(mode, "current")
 	}
 	for _, name := range slices.Concat(languages, []string{"command"}) {
-		harness.Eventually(d.t, zktest.Patience, name+" is registered", func() bool { return d.Members[0].Status("/v1/znodes/services/"+name) == 200 })
+		harness.EventuallyObserved(d.t, zktest.Patience, "a read of the registration of "+name+" has the status 200", func() (any, bool) {
+			status := d.Members[0].Status("/v1/znodes/services/" + name)
+			return status, status == 200
+		})
 	}
 }
 

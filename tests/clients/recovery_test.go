@@ -190,9 +190,9 @@ func dnsResponse(query []byte, hosts map[string]netip.Addr) []byte {
 	return response
 }
 
-func (f *fleet) await(what string, holds func() bool) {
+func (f *fleet) await(what string, holds func() (observed any, ok bool)) {
 	f.t.Helper()
-	harness.Eventually(f.t, 4*defaultSession, what, holds)
+	harness.EventuallyObserved(f.t, 4*defaultSession, what, holds)
 }
 
 // note records a duration, unless a longer one has that name.
@@ -218,8 +218,9 @@ func (f *fleet) start(name string) (started []*instance) {
 	f.all = append(f.all, started...)
 	want := len(f.all) / len(implementations)
 	for _, in := range started {
-		f.await(in.String()+" has queued", func() bool {
-			return len(f.entries(in.path("election"))) == want && len(f.entries(in.path("lock"))) == want
+		f.await(fmt.Sprintf("%s has queued, so that the election and the lock have %d entries each", in, want), func() (any, bool) {
+			election, lock := len(f.entries(in.path("election"))), len(f.entries(in.path("lock")))
+			return fmt.Sprintf("%d and %d entries", election, lock), election == want && lock == want
 		})
 		in.queuedAt = time.Now()
 	}
@@ -229,25 +230,32 @@ func (f *fleet) start(name string) (started []*instance) {
 // awaitBegin waits until an instance has taken a role after the given time, and returns when it did.
 func (f *fleet) awaitBegin(implementation, role string, after time.Time) (began time.Time) {
 	f.t.Helper()
-	f.await(fmt.Sprintf("the %s of %s has a new holder", role, implementation), func() bool {
+	f.await(fmt.Sprintf("the %s of %s has a new holder", role, implementation), func() (last any, ok bool) {
 		for _, h := range f.holds(implementation, role) {
+			last = h.holder
 			if h.began.After(after) {
 				began = h.began
-				return true
+				return last, true
 			}
 		}
-		return false
+		return last, false
 	})
 	return began
+}
+
+// awaitValue waits until an instance has printed a value.
+func (f *fleet) awaitValue(in *instance, value string) {
+	f.t.Helper()
+	f.await(in.String()+" has the value "+value, func() (any, bool) { return in.output.String(), len(in.times("value "+value)) > 0 })
 }
 
 // awaitService waits until exactly the running instances are registered, have seen a new value, and have finished a new job.
 func (f *fleet) awaitService(value string) {
 	f.t.Helper()
 	awaitExistence := func(path string, want bool) {
-		f.await(fmt.Sprintf("the existence of %s is %t", path, want), func() bool {
+		f.await(fmt.Sprintf("the existence of %s is %t", path, want), func() (any, bool) {
 			_, err := f.observer.Stat(f.t.Context(), path, client.Linearizable)
-			return want && err == nil || !want && client.CodeOf(err) == client.NoNode
+			return fmt.Sprintf("Stat() = %v", err), want && err == nil || !want && client.CodeOf(err) == client.NoNode
 		})
 	}
 	var items []string
@@ -263,7 +271,7 @@ func (f *fleet) awaitService(value string) {
 	for _, in := range f.all {
 		awaitExistence(in.path("instances/"+in.name), in.diedAt.IsZero())
 		if in.diedAt.IsZero() {
-			f.await(in.String()+" has the value "+value, func() bool { return len(in.times("value "+value)) > 0 })
+			f.awaitValue(in, value)
 		}
 	}
 }
@@ -412,7 +420,7 @@ func (f *fleet) loseNameServer() {
 	restart()
 	began := time.Now()
 	for _, in := range f.start("newcomer") {
-		f.await(in.String()+" has the value", func() bool { return len(in.times("value before")) > 0 })
+		f.awaitValue(in, "before")
 		f.note(in.implementation, in.times("value before")[0].Sub(began))
 	}
 	time.Sleep(time.Until(began.Add(longFault)))

@@ -187,7 +187,7 @@ func redirectIsNotFollowed(d *driver, m *harness.Member, path string) {
 		http.Redirect(w, r, m.URL+r.RequestURI, http.StatusTemporaryRedirect)
 	})
 	d.send("get", path)
-	d.await("failed", 1)
+	d.awaitFailedRead("through a redirect")
 }
 
 // A member takes seconds to refuse a position in the future, so the deadline usually cuts the last attempt short.

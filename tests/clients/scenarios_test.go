@@ -34,13 +34,13 @@ func openSession(t *testing.T, c *client.Client) *client.Session {
 // awaitWaiter waits until a lock has one waiter, and returns its entry.
 func awaitWaiter(t *testing.T, m *harness.Member, path string) (waiter wire.LockPlace) {
 	t.Helper()
-	harness.Eventually(t, time.Minute, path+" has a waiter", func() bool {
+	harness.EventuallyObserved(t, time.Minute, path+" has one waiter", func() (any, bool) {
 		var lock struct{ Waiting []wire.LockPlace }
 		_, _, body := m.Get("/v1/locks" + path)
 		if json.Unmarshal([]byte(body), &lock) == nil && len(lock.Waiting) == 1 {
 			waiter = lock.Waiting[0]
 		}
-		return waiter.Path != ""
+		return body, waiter.Path != ""
 	})
 	return waiter
 }
@@ -63,7 +63,7 @@ func testLossOfALock(t *testing.T, server *harness.Binary) {
 		disturb()
 		next, err := openSession(t, cluster.Client(0)).Lock(t.Context(), path, client.LockOptions{})
 		acquired := time.Now().UnixMicro()
-		check(t, err)
+		requireSuccess(t, "taking over the lock of "+d.name, err)
 		if next.Token <= uint64(token) {
 			t.Errorf("the next holder has token %d, want more than %d", next.Token, token)
 		}
@@ -182,10 +182,7 @@ func testWaitersMove(t *testing.T, disrupt func(*harness.Split, *harness.Member,
 		d.send("get", "/value")
 	}
 	for _, d := range drivers {
-		d.await("failed", 1)
-		if got := d.printed("got"); len(got) > 0 {
-			t.Errorf("%s read %q from a member that has missed the write", d.language, got)
-		}
+		d.awaitFailedRead("from a member that has missed the write")
 	}
 }
 

@@ -39,7 +39,10 @@ func TestTheSSEExampleResumesAfterItsMemberStops(t *testing.T) {
 	}
 	await := func(text string) {
 		t.Helper()
-		harness.Eventually(t, harness.SettleTime, "the example prints "+text, func() bool { return strings.Contains(output(), text) })
+		harness.EventuallyObserved(t, harness.SettleTime, "the example prints "+text, func() (any, bool) {
+			printed := output()
+			return printed[max(0, len(printed)-500):], strings.Contains(printed, text)
+		})
 	}
 	await("the stream is open")
 	write(strings.Repeat("x", 100_000))

@@ -171,11 +171,13 @@ func TestASlowBackupOutlastsStalledReaders(t *testing.T) {
 		res, err := http.ReadResponse(bufio.NewReader(httpWaiter("GET /v1/snapshot")(w, 0)), nil)
 		w.check(err)
 		w.heapGrowth(func(w *world, i int) net.Conn {
-			_, err := io.CopyN(io.Discard, res.Body, 512<<10)
-			w.check(err)
+			if _, err := io.CopyN(io.Discard, res.Body, 512<<10); err != nil {
+				w.t.Fatalf("the snapshot download (status %d) failed beside %d stalled exports: %v, want it to continue", res.StatusCode, i, err)
+			}
 			return httpWaiter("GET /v1/tree/big?include=data")(w, i)
 		}, 14, stateMiB)
-		_, err = io.Copy(io.Discard, res.Body)
-		w.check(err)
+		if _, err := io.Copy(io.Discard, res.Body); err != nil {
+			w.t.Fatalf("the rest of the snapshot download failed beside the stalled exports: %v, want it to complete", err)
+		}
 	})
 }

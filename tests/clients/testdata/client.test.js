@@ -10,7 +10,7 @@ import { buffer } from "node:stream/consumers";
 import { test as nodeTest } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
-import { promisify } from "node:util";
+import { inspect, promisify } from "node:util";
 
 import * as holt from "holt-client";
 
@@ -18,14 +18,24 @@ const { HOLT_ENDPOINTS: ENDPOINT, TEST_SECURE_ENDPOINT: SECURE_ENDPOINT, TEST_CE
 const AS_ROOT = `--endpoints ${SECURE_ENDPOINT} --ca ${CERTS}/ca.crt --user root --password-file ${CERTS}/root.pw`.split(" ");
 const ca = readFileSync(`${CERTS}/ca.crt`);
 
-const run = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;
-const runHolt = (...args) => run(TEST_HOLT, ...args);
+const runHolt = async (...args) => (await promisify(execFile)(TEST_HOLT, args)).stdout;
 const next = async (iterable) => (await iterable[Symbol.asyncIterator]().next()).value;
 
-async function eventually(condition) {
+/** Waits until a condition holds. A timeout reports the source of the condition and the result of `observe`. */
+async function eventually(condition, observe) {
   for (let tries = 0; !(await condition()); tries++) {
-    assert.ok(tries < 3000, "the condition did not become true");
+    if (tries >= 3000) assert.fail(`timed out waiting until ${condition}${observe ? `; last observed: ${inspect(await observe())}` : ""}`);
     await sleep(20);
+  }
+}
+
+/** Runs a script in a new Node process, which must exit by itself with status 0. Returns its output. */
+async function runToExit(script, situation) {
+  try {
+    return (await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script], { timeout: 60_000 })).stdout;
+  } catch ({ killed, signal, code, stderr }) {
+    const outcome = killed ? "was still running after 60 s" : `ended with ${signal ?? `status ${code}`}`;
+    assert.fail(`${situation}, the program ${outcome}, want it to exit with status 0\n${stderr}`);
   }
 }
 
@@ -115,7 +125,8 @@ test("text keeps a byte order mark", async ({ client, path }) => {
 });
 
 test("a failed transaction applies nothing, and a successful one returns the result of each op", async ({ client, path }) => {
-  await assert.rejects(client.transaction().create(path).check("/missing").commit(), (error) => error.problem.failed === 1);
+  const failure = await client.transaction().create(path).check("/missing").commit().then(() => undefined, (e) => e);
+  assert.equal(failure?.problem?.failed, 1, `a transaction that checks a missing znode returned ${inspect(failure)}, want an error for op 1`);
   const transaction = client.transaction().checkAbsent(path).create(path, "", { ttl: 600_000 });
   const results = await transaction.set(path, "x", { ifMatch: 0 }).get(path).delete(path).commit();
   assert.deepEqual(results.map(({ text }) => text), [undefined, undefined, undefined, "x", undefined]);
@@ -134,12 +145,16 @@ test("children() returns all names of a listing that has several pages", async (
 });
 
 test("put rejects a bad path, key or value without writing, and the constructor rejects bad endpoints", async ({ client, path }) => {
-  for (const bad of ["", "relative", "/a/../b", "/a//b", "/a\n", "/\ud800"]) await assert.rejects(client.put(bad, "x"), holt.BadArguments);
+  for (const bad of ["", "relative", "/a/../b", "/a//b", "/a\n", "/\ud800"]) {
+    await assert.rejects(client.put(bad, "x"), holt.BadArguments, `put(${JSON.stringify(bad)}) must fail with BadArguments`);
+  }
   await assert.rejects(client.put(path, "x", { key: "a\r\nb" }), holt.BadArguments);
   await assert.rejects(client.put(path, { json: true }), TypeError);
-  await assert.rejects(client.put(path, new Uint8Array(2 << 20)), { code: "too_large" });
+  await assert.rejects(client.put(path, new Uint8Array(2 << 20)), { code: "too_large" }, "a put of 2 MiB must fail with too_large");
   assert.equal(await client.exists(path), undefined);
-  for (const endpoints of ["", "ftp://a", "http://a/v1", "http://ann:secret@a"]) assert.throws(() => new holt.Client({ endpoints }), TypeError);
+  for (const endpoints of ["", "ftp://a", "http://a/v1", "http://ann:secret@a"]) {
+    assert.throws(() => new holt.Client({ endpoints }), TypeError, `the endpoint "${endpoints}" must cause a TypeError`);
+  }
   assert.throws(() => new holt.Client(ENDPOINT), TypeError);
 });
 
@@ -160,7 +175,7 @@ test("a refused write reports its idempotency key, and a refused retry is Outcom
   const { name, key } = await client.put(path, "x").catch((e) => e);
   assert.equal(name, "Unavailable");
   await assert.rejects(client.put(path, "x", { key }), { name: "OutcomeUnknown", key, message: /no_leader/ });
-  await assert.rejects(client.session(), (error) => error instanceof holt.Unavailable && !error.key);
+  await assert.rejects(client.session(), (error) => error instanceof holt.Unavailable && !error.key, "a refused session() must fail with Unavailable and no key");
 });
 
 test("an aborted write that is retried with its idempotency key is applied once", async ({ client, path, connect, relay }) => {
@@ -199,14 +214,17 @@ test("a write is not retried after five minutes", async ({ t, path, connect, rel
 test("only a member can confirm or deny a write", async ({ path, connect, relay }) => {
   for (const status of [200, 502, 503]) {
     const endpoints = await relay(() => ({ status, body: '{"stat":{}}' }));
-    await assert.rejects(connect({ endpoints, timeout: 1000 }).put(path, "x"), holt.OutcomeUnknown);
+    await assert.rejects(connect({ endpoints, timeout: 1000 }).put(path, "x"), holt.OutcomeUnknown, `a proxy's ${status} must cause OutcomeUnknown`);
   }
 });
 
 test("a read fails with Unavailable if one endpoint has no leader and the other is not a member", async ({ connect, relay }) => {
   const down = await relay(() => ({ status: 503, headers: { "Holt-Zxid": "1", "Retry-After": "60" }, body: '{"code":"no_leader"}' }));
   const wrong = await relay(() => ({ status: 404 }));
-  for (const endpoints of [[down, wrong], [wrong, down]]) await assert.rejects(connect({ endpoints }).get("/"), holt.Unavailable);
+  for (const endpoints of [[down, wrong], [wrong, down]]) {
+    const first = endpoints[0] === down ? "has no leader" : "is not a member";
+    await assert.rejects(connect({ endpoints }).get("/"), holt.Unavailable, `a read must fail with Unavailable if the first endpoint ${first}`);
+  }
 });
 
 // A client leaves its first endpoint when that stalls a read and fails its health check. Later reads return to that
@@ -233,9 +251,9 @@ test("requests return only to a member that has a quorum", async ({ connect, rel
     });
     const client = connect({ endpoints: [near, far] });
     await client.get("/");
-    await eventually(() => synced);
+    await eventually(() => synced, () => ({ hasQuorum, synced }));
     if (!hasQuorum) await sleep(200);
-    await eventually(async () => (await client.get("/")) && served === (hasQuorum ? "near" : "far"));
+    await eventually(async () => (await client.get("/")) && served === (hasQuorum ? "near" : "far"), () => ({ hasQuorum, served }));
   };
   await Promise.all([outage(true), outage(false)]);
 });
@@ -254,7 +272,7 @@ test("requests return to the first endpoint after it refused a write or stalled 
     });
     const client = connect({ endpoints: [near, await relay(forward)], sessionTimeout: 9000 });
     await (holdsRenewals ? client.register(`${path}-instance`, "up") : client.create(path));
-    await eventually(async () => (await client.get("/")) && served);
+    await eventually(async () => (await client.get("/")) && served, () => ({ holdsRenewals, synced, served }));
   };
   await Promise.all([outage(true), outage(false)]);
 });
@@ -286,7 +304,7 @@ test("a sync is sent only on request", async ({ client, path, connect, relay }) 
   assert.ok(!seen.includes("/v1/sync"), `the client requested ${seen}, want no sync`);
   assert.ok((await reader.sync()) > 0, "sync() must return a positive zxid");
   assert.equal((await reader.get(path)).text, "new");
-  assert.throws(() => withSync("require", connect), /HOLT_SYNC/);
+  assert.throws(() => withSync("require", connect), /HOLT_SYNC/, "HOLT_SYNC=require must cause an error that names the variable");
 });
 
 // With HOLT_SYNC=required, reads and watches fail with Unavailable until a sync succeeds. Later reads need no quorum. A
@@ -304,7 +322,7 @@ test("a required sync precedes the first read", async ({ client, path, connect, 
 
   const stopping = new AbortController();
   sync = () => new Promise(() => stopping.abort(new Error("stopped")));
-  await assert.rejects(reader.get(path, { signal: stopping.signal }), /stopped/);
+  await assert.rejects(reader.get(path, { signal: stopping.signal }), /stopped/, "a read that is aborted during its sync must fail with the signal's reason");
   sync = () => undefined;
   assert.equal((await reader.get(path)).text, "new");
   sync = noQuorum;
@@ -330,7 +348,7 @@ test("closing the client ends its sessions, locks and watches, and rejects later
 
 test("a program exits without closing an idle client", async ({ path }) => {
   const script = `import { Client } from "holt-client"; console.log(await new Client().withLock("${path}", () => "done"))`;
-  assert.equal(await run(process.execPath, "--input-type=module", "--eval", script), "done\n");
+  assert.equal(await runToExit(script, "with an idle client that is not closed"), "done\n");
 });
 
 test("a lock is lost when either the wall clock or the monotonic clock passes its lease", async ({ t, client, path }) => {
@@ -340,7 +358,7 @@ test("a lock is lost when either the wall clock or the monotonic clock passes it
     assert.equal(lock.held, false, `the lock is still held after ${name}.now() passed its lease`);
     jump.mock.restore();
     assert.ok(lock.signal.reason instanceof holt.LockLost, `${name}: the abort reason is ${lock.signal.reason}, want LockLost`);
-    await assert.rejects(lock.release(), holt.LockLost);
+    await assert.rejects(lock.release(), holt.LockLost, `${name}: release() must fail with LockLost`);
   }
 });
 
@@ -399,17 +417,17 @@ test("a delayed request cannot take an abandoned lock", async ({ client, path, c
   await assert.rejects(session.lock(path, { signal: controller.signal }), { name: "AbortError" });
   await eventually(() => released);
   assert.equal((await forward(delayed)).status, 404);
-  await client.lock(path, { timeout: 0 });
+  await assert.doesNotReject(client.lock(path, { timeout: 0 }), "the lock must be free after the delayed request");
 });
 
 test("leader() reports each winner of an election", async ({ client, path }) => {
   const leader = await client.leader(path);
   assert.equal(leader.value, undefined);
   const [term, successor] = [await client.elect(path, "a"), client.elect(path, "b")];
-  await eventually(() => leader.value?.text === "a" && leader.value.token === term.token);
+  await eventually(() => leader.value?.text === "a" && leader.value.token === term.token, () => leader.value);
   await term.release();
   await successor;
-  await eventually(() => leader.value?.text === "b");
+  await eventually(() => leader.value?.text === "b", () => leader.value);
 });
 
 test("leader() fails with NoAuth if the caller may not read the znode of the leader", async ({ client, path }) => {
@@ -449,9 +467,9 @@ test("a live value keeps the last good state", async ({ client, path }) => {
   const values = live[Symbol.asyncIterator]();
   assert.equal((await values.next()).value, 1);
   await client.put(path, "{");
-  await eventually(() => live.error instanceof SyntaxError);
+  await eventually(() => live.error instanceof SyntaxError, () => live.error);
   await client.delete(path);
-  await eventually(() => live.error instanceof holt.NoNode);
+  await eventually(() => live.error instanceof holt.NoNode, () => live.error);
   assert.equal(live.value, 1);
   await client.put(path, "2");
   assert.deepEqual([(await values.next()).value, live.error], [2, undefined]);
@@ -461,12 +479,12 @@ test("a live value keeps the last good state", async ({ client, path }) => {
 
 test("a registration is recreated after its session is killed, and removed when it is closed", async ({ client, path }) => {
   const [members, registration] = [await client.members(path), await client.register(`${path}/a`, "here")];
-  await eventually(() => members.value.get("a") === "here");
+  await eventually(() => members.value.get("a") === "here", () => members.value);
   const first = await client.exists(registration.path);
   await runHolt("session", "kill", first.ephemeralOwner);
-  await eventually(async () => (await client.exists(registration.path))?.czxid > first.czxid);
+  await eventually(async () => (await client.exists(registration.path))?.czxid > first.czxid, () => client.exists(registration.path));
   await registration.close();
-  await eventually(() => members.value.size === 0);
+  await eventually(() => members.value.size === 0, () => members.value);
 });
 
 // A second registration of a path replaces the first in one transaction, and the first is recreated once the second is
@@ -520,7 +538,7 @@ test("closing a session with a revoked token is retried with the new token", asy
   await runHolt("token", "revoke", "shipping", oldId, ...AS_ROOT);
   await session.close();
   token = await runHolt("token", "create", "shipping", ...AS_ROOT);
-  await client.withLock(path, () => {}, { timeout: 30_000 });
+  await assert.doesNotReject(client.withLock(path, () => {}, { timeout: 30_000 }), "the retried close must release the session's lock");
 });
 
 test("a session and a watch survive the rotation of a token", async ({ path, connect }) => {
@@ -533,7 +551,7 @@ test("a session and a watch survive the rotation of a token", async ({ path, con
   const [session, watch] = [await client.session(), await client.watch(path)];
   writeFileSync(tokenFile, `\ufeff${(await runHolt("token", "create", "billing", ...AS_ROOT)).trim()}\r\n`, "utf16le");
   await runHolt("token", "revoke", "billing", oldId, ...AS_ROOT);
-  await session.put(path, "x");
+  await assert.doesNotReject(session.put(path, "x"), "a write in the session must succeed after the token is rotated");
   assert.equal((await next(watch)).text, "x");
   await assert.rejects(connect({ ...options, token: old }).get("/"), holt.AuthFailed);
 });
@@ -542,8 +560,8 @@ test("a session and a watch survive the rotation of a token", async ({ path, con
 test("empty arguments do not remove a condition", async ({ client, path }) => {
   await client.put(path, "old");
   for (const ifMatch of ["", NaN, null, {}]) {
-    await assert.rejects(client.put(path, "new", { ifMatch }), holt.BadArguments);
-    assert.throws(() => client.transaction().delete(path, { ifMatch }), holt.BadArguments);
+    await assert.rejects(client.put(path, "new", { ifMatch }), holt.BadArguments, `put() must reject the ifMatch ${inspect(ifMatch)}`);
+    assert.throws(() => client.transaction().delete(path, { ifMatch }), holt.BadArguments, `a transaction must reject the ifMatch ${inspect(ifMatch)}`);
   }
   await assert.rejects(client.put(path, "new", { key: "" }), holt.BadArguments);
   await assert.rejects(client.lock(path, { acl: [""] }), holt.BadArguments);
@@ -579,7 +597,7 @@ test("the browser build of the client has two of ten concurrent reads in flight 
   const endpoints = await relay(async (request) => {
     if (!request.url.startsWith("/v1/znodes")) return forward(request);
     most = Math.max(most, ++inFlight);
-    await eventually(() => most > 1);
+    await eventually(() => most > 1, () => `at most ${most} read in flight`);
     return forward(request).finally(() => inFlight--);
   });
   const client = new web.Client({ endpoints, timeout: 300_000 });
@@ -598,7 +616,7 @@ test("a burst is queued and does not delay renewals", async ({ t, path, connect,
     if (request.method !== "PUT") return forward(request);
     const key = request.headers["idempotency-key"];
     most = Math.max(most, inFlight.add(key).size);
-    await eventually(() => renewals > 0);
+    await eventually(() => renewals > 0, () => `no renewal while ${inFlight.size} writes are in flight`);
     return forward(request).finally(() => inFlight.delete(key));
   });
   const client = connect({ endpoints, timeout: 120_000 });
@@ -613,7 +631,7 @@ test("a burst is queued and does not delay renewals", async ({ t, path, connect,
 test("local reads do not wait behind calls that need a quorum", async ({ path, connect, relay }) => {
   let hasQuorum = false;
   const endpoints = await relay(async (request) => {
-    if (request.method !== "GET" || request.url.includes("linearizable")) await eventually(() => hasQuorum);
+    if (request.method !== "GET" || request.url.includes("linearizable")) await eventually(() => hasQuorum, () => "the local read still waits behind calls that need a quorum");
     return forward(request);
   });
   const client = connect({ endpoints, timeout: 120_000 });
@@ -627,7 +645,7 @@ test("local reads do not wait behind calls that need a quorum", async ({ path, c
 test("the time to start a burst does not count against its first call", async ({ t, client, path }) => {
   const [write, real] = [client.put(path, "x"), Date.now];
   t.mock.method(Date, "now", () => real() + 60_000);
-  await write;
+  await assert.doesNotReject(write, "a write must succeed although the clock advanced by a minute before its caller yielded");
 });
 
 test("500 queued reads time out against a silent member without each sending a request", async ({ connect, relay }) => {
@@ -650,7 +668,10 @@ test("live groups that share a stream each receive only their own members", asyn
   for (const text of ["1", "2"]) {
     await client.put(`${path}/a/x`, text, { parents: true });
     await client.put(`${path}/ab/y`, text, { parents: true });
-    await eventually(() => groups.map(({ value }) => [...value].join()).join(" ") === `a,,ab, x,${text} y,${text} `);
+    await eventually(() => groups.map(({ value }) => [...value].join()).join(" ") === `a,,ab, x,${text} y,${text} `, () => ({
+      text,
+      groups: groups.map(({ value }) => value),
+    }));
   }
 });
 
@@ -663,7 +684,7 @@ test("live values keep updating in order while more are added", async ({ client,
     await client.put(path, String(histories.push(history)));
     return histories[10]?.length > 1;
   });
-  await eventually(() => histories.every((history) => history.at(-1) === histories.length));
+  await eventually(() => histories.every((history) => history.at(-1) === histories.length), () => histories);
   for (const history of histories) assert.deepEqual(history, [...new Set(history)].sort((a, b) => a - b));
 });
 
@@ -686,7 +707,10 @@ function lose(t, hold) {
   jump.mock.restore();
 }
 
-const awaitEntries = (client, path, count) => eventually(async () => (await client.children(path)).length === count);
+async function awaitEntries(client, path, count) {
+  let children;
+  await eventually(async () => (children = await client.children(path)).length === count, () => ({ children, count }));
+}
 
 test("a lock and a registration that are released during an outage are removed once it ends", async ({ client, path, ...tools }) => {
   const [other, outage] = await connectWithOutage(tools);
@@ -750,9 +774,8 @@ test("a session that is lost after its last job is closed", async ({ t, client, 
 });
 
 test("a program exits although its requests to close sessions hang, are dropped or are refused", async ({ relay }) => {
-  const hang = () => new Promise(() => {});
-  const drop = () => undefined;
-  for (const fail of [hang, drop, () => NO_LEADER]) {
+  const faults = { hang: () => new Promise(() => {}), "are dropped": () => undefined, "are refused": () => NO_LEADER };
+  for (const [fault, fail] of Object.entries(faults)) {
     const address = await relay((request) => (request.method === "DELETE" ? fail() : forward(request)));
     // The slow lookups of several clients overlap, and each of them keeps the process alive.
     const script = `
@@ -768,7 +791,7 @@ test("a program exits although its requests to close sessions hang, are dropped 
       delay = 900;
       for (const session of sessions) await session.close();
       setTimeout(() => {}, 200);`;
-    await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script], { timeout: 60_000 });
+    await runToExit(script, `when its requests to close sessions ${fault}`);
   }
 });
 
@@ -779,7 +802,7 @@ test("an idle worker exits although its session cannot be closed", async ({ clie
   const script = `
     import { Client } from "holt-client";
     await new Client(${JSON.stringify(options)}).take("${path}", () => {});`;
-  await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script], { timeout: 60_000 });
+  await runToExit(script, "when its requests to close the worker's session are dropped");
 });
 
 // Acquiring a lock does not restart the session's timeout on the client.
@@ -816,10 +839,10 @@ test("a known address outlasts the name server but not the name", async ({ path,
   const client = connect({ endpoints: await namedEndpoint(tools, () => lookUp()) });
   await client.create(path);
   lookUp = () => Promise.reject(failure("EAI_AGAIN"));
-  await client.get(path);
+  await assert.doesNotReject(client.get(path), "a read must use the known address while lookups fail with EAI_AGAIN");
   const pending = [];
   lookUp = () => new Promise((_, reject) => pending.push(reject));
-  for (let i = 0; i < 3; i++) await client.get(path);
+  for (let i = 0; i < 3; i++) await assert.doesNotReject(client.get(path), `read ${i} must use the known address while a lookup hangs`);
   assert.equal(pending.length, 1, `three reads started ${pending.length} lookups, want 1`);
 
   const advance = stopClocks(tools.t);
@@ -828,7 +851,7 @@ test("a known address outlasts the name server but not the name", async ({ path,
     return Promise.reject(failure("ENOTFOUND"));
   };
   pending[0](failure("ENOTFOUND"));
-  await assert.rejects(client.get(path), /ENOTFOUND/);
+  await assert.rejects(client.get(path), /ENOTFOUND/, "a read must fail with ENOTFOUND once the name no longer exists");
 });
 
 const message = (kind, fields) => `event: ${kind}\ndata: ${JSON.stringify(fields)}\n\n`;
@@ -892,7 +915,7 @@ test("a stream reset replaces the member list of a group", async (tools) => {
   const change = message("", { zxid: 3, events: [{ type: "NodeDeleted", path: "/g/d" }] });
   const client = await connectToStreams(tools, [state(1, "b", "c"), state(2, "c", "c/below", "d", "a") + change]);
   const group = await client.members("/g");
-  await eventually(() => [...group.value.keys()].join() === "a,c");
+  await eventually(() => [...group.value.keys()].join() === "a,c", () => group.value);
 });
 
 test("leader() sends fewer than 100 reads for a burst of 1000 transactions", async (tools) => {
@@ -911,6 +934,6 @@ test("a parser sees every change of a burst, and timers run meanwhile", async (t
     if (++parsed === 2) setTimeout(() => (parsedBeforeTimer = parsed));
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2); // It blocks the event loop for 2 ms.
   });
-  await eventually(() => parsed === 100);
+  await eventually(() => parsed === 100, () => ({ parsed }));
   assert.ok(parsedBeforeTimer < 50, `the timer ran after ${parsedBeforeTimer} of 100 changes, want fewer than 50`);
 });

@@ -24,7 +24,7 @@ test("an item costs three requests, and repeated polls of an empty queue only re
   onResponse = ({ method, path }) => /keepalive|watch|readyz/.test(path) || methods.push(method);
   for (let i = 0; i < 5; i++) await client.enqueue("/cost", "sweep");
   for (let i = 0; i < 5; i++) await client.take("/cost", (job) => job.onFinish.create(`/cost/result-${job.uid}`));
-  for (let i = 0; i < 3; i++) await assert.rejects(client.take("/cost", text, { timeout: 0 }), holt.WaitTimeout);
+  for (let i = 0; i < 3; i++) await assert.rejects(client.take("/cost", text, { timeout: 0 }), holt.WaitTimeout, `take ${i} from the empty queue must fail with WaitTimeout`);
   assert.deepEqual(methods, [...Array(1 + 5 * 3 + 1).fill("POST"), "GET", "GET"]);
 });
 
@@ -47,7 +47,7 @@ test("returning an item to its queue is retried until the ACL allows it", async 
   let attempts = 0;
   onResponse = ({ method }) => method === "DELETE" && attempts++;
   for (let tries = 0; attempts < 2; tries++) {
-    assert.ok(tries < 3000, "the return was not repeated");
+    assert.ok(tries < 3000, `the client sent ${attempts} more requests to return the item, want at least 2`);
     await sleep(20);
   }
   await allow("cdrwa");
@@ -75,10 +75,10 @@ test("a job whose claim was replaced fails with ClaimLost and does not commit it
 test("a full queue drains with children and dead letters", async () => {
   for (const data of ["bad", "abandoned", "good"]) await client.create(`${(await client.enqueue("/full/jobs", data)).path}/progress`);
   await fetch(`${API}/quotas/full`, { method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"count":8,"bytes":16,"hard":true}' });
-  await assert.rejects(client.enqueue("/full/jobs", ""), { code: "quota_exceeded" });
+  await assert.rejects(client.enqueue("/full/jobs", ""), { code: "quota_exceeded" }, "enqueue() on a full queue must fail with quota_exceeded");
   const take = (work) => client.take("/full/jobs", work, { backoff: 0, deadLetter: "/full/failed", maxAttempts: 2 });
-  for (let i = 0; i < 2; i++) await assert.rejects(take((job) => JSON.parse(job.text)), SyntaxError);
-  for (let i = 0; i < 2; i++) await assert.rejects(take((job) => client.delete(`${job.path}/taken`)), holt.ClaimLost);
+  for (let i = 0; i < 2; i++) await assert.rejects(take((job) => JSON.parse(job.text)), SyntaxError, `take ${i} of the bad item must fail with SyntaxError`);
+  for (let i = 0; i < 2; i++) await assert.rejects(take((job) => client.delete(`${job.path}/taken`)), holt.ClaimLost, `take ${i} of the abandoned item must fail with ClaimLost`);
   assert.equal(await take(text), "good");
   assert.deepEqual(await client.children("/full/jobs"), []);
   for (const data of ["bad", "abandoned"]) assert.equal(await client.take("/full/failed", text), data);
@@ -91,7 +91,10 @@ test("an abandoned claim is returned", async () => {
   const controller = new AbortController();
   onResponse = ({ path }) => path === "/v1/claims/abandoned" && controller.abort();
   await assert.rejects(client.take("/abandoned", text, { signal: controller.signal }), { name: "AbortError" });
-  while ((await status("/abandoned")).ready < 2) await sleep(20);
+  for (let tries = 0, ready; (ready = (await status("/abandoned")).ready) < 2; tries++) {
+    assert.ok(tries < 3000, `${ready} items are ready after the aborted take(), want 2`);
+    await sleep(20);
+  }
   assert.deepEqual((await status("/abandoned")).items.map((item) => item.attempt), [1, 0]);
   await Promise.all([other, client.enqueue("/other", "")]);
 });
@@ -110,6 +113,6 @@ test("waitFor and take end at their timeout or signal, and take rejects invalid 
   await Promise.all([client.waitFor("/awaited", { absent: true }), sleep(100).then(() => client.delete("/awaited"))]);
   await assert.rejects(client.take("/empty", text, { signal: AbortSignal.timeout(100) }), { name: "TimeoutError" });
   for (const rules of [{ backoff: -1 }, { maxAttempts: 2 }, { deadLetter: "/empty/" }, { acl: [""] }]) {
-    await assert.rejects(client.take("/empty", text, rules), holt.BadArguments);
+    await assert.rejects(client.take("/empty", text, rules), holt.BadArguments, `take() must reject the options ${JSON.stringify(rules)}`);
   }
 });

@@ -41,11 +41,13 @@ def trusting():
     return ssl.create_default_context(cafile=CERTS / "ca.crt")
 
 
-def eventually(condition):
+def eventually(condition, observe=None):
+    """Waits until a condition holds. A timeout reports the result of `observe`, and its traceback shows the call."""
     deadline = time.monotonic() + 60
     while not condition():
         if time.monotonic() > deadline:
-            raise AssertionError("the condition did not become true")
+            observed = f"; last observed: {observe()!r}" if observe else ""
+            raise AssertionError(f"the condition did not become true within 60 s{observed}")
         time.sleep(0.02)
 
 
@@ -115,7 +117,10 @@ class Case(unittest.TestCase):
         return self.connect(url, session_timeout=LONG_SESSION), down
 
     def await_entries(self, count):
-        eventually(lambda: len(self.client.children(self.path)) == count)
+        eventually(
+            lambda: len(self.client.children(self.path)) == count,
+            lambda: f"the entries {self.client.children(self.path)}, want {count} of them",
+        )
 
 
 class Znodes(Case):
@@ -176,7 +181,8 @@ class Znodes(Case):
         rejects bad endpoints.
         """
         for path in ["", "relative", "/a/../b", "/a//b", "/a\n"]:
-            self.assertRaises(holt.BadArguments, self.client.put, path, "x")
+            with self.subTest(path=path):
+                self.assertRaises(holt.BadArguments, self.client.put, path, "x")
         self.assertRaises(holt.BadArguments, self.client.put, self.path, "x", key="a\r\nb")
         self.assertRaises(holt.BadArguments, self.client.create, self.path, ephemeral=True)
         self.assertRaises(TypeError, self.client.put, self.path, 5)
@@ -185,7 +191,8 @@ class Znodes(Case):
         self.assertEqual(caught.exception.code, "too_large")
         self.assertIsNone(self.client.exists(self.path))
         for endpoints in ["", "ftp://a", "http://a/v1", "http://ann:secret@a"]:
-            self.assertRaises(ValueError, holt.Client, endpoints)
+            with self.subTest(endpoints=endpoints):
+                self.assertRaises(ValueError, holt.Client, endpoints)
 
     def test_empty_arguments_do_not_remove_a_condition(self):
         """An empty if_match, idempotency key or ACL raises ValueError instead of being treated as absent."""
@@ -223,7 +230,7 @@ class Outcomes(Case):
         with self.assertRaises(holt.OutcomeUnknown) as caught:
             client.create(self.path + "/n-", sequential=True, parents=True)
         self.client.create(self.path + "/n-", sequential=True, parents=True, key=caught.exception.key)
-        self.assertEqual(len(self.client.children(self.path)), 1)
+        self.assertEqual(len(self.client.children(self.path)), 1, "the create and its retry must leave one znode")
 
     def test_repeated_write_stays_unknown_until_a_member_settles_it(self):
         """A write whose responses are lost is retried with its idempotency key. The retry fails with OutcomeUnknown
@@ -252,7 +259,7 @@ class Outcomes(Case):
         client = self.connect(self.relay(lambda *request: requests.append(request)), timeout=3600)
         with mock.patch("time.time", lambda: real() + 301 * len(requests)):
             self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
-        self.assertEqual(len(requests), 1)
+        self.assertEqual(len(requests), 1, "the write must be sent only once")
 
     def test_only_a_member_can_confirm_or_deny_a_write(self):
         """A response without the header Holt-Zxid may come from a proxy, so the write fails with OutcomeUnknown whether
@@ -260,13 +267,15 @@ class Outcomes(Case):
         """
         for status in (200, 502, 503):
             client = self.connect(self.relay(lambda *_, status=status: (status, {}, b'{"stat":{}}')), timeout=1)
-            self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
+            with self.subTest(status=status):
+                self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
 
     def test_read_fails_with_unavailable_if_one_endpoint_has_no_leader_and_the_other_is_not_a_member(self):
         down = self.relay(lambda *_: (503, {"Holt-Zxid": "1", "Retry-After": "60"}, b'{"code":"no_leader"}'))
         wrong = self.relay(lambda *_: (404, {}, b""))
         for endpoints in ([down, wrong], [wrong, down]):
-            self.assertRaises(holt.Unavailable, self.connect(endpoints).get, "/")
+            with self.subTest(first_is_a_member=endpoints[0] == down):
+                self.assertRaises(holt.Unavailable, self.connect(endpoints).get, "/")
 
     def test_silent_address_leaves_time_for_the_next(self):
         """A read succeeds through the second address of a host name if the first drops connection attempts."""
@@ -316,7 +325,7 @@ class Outcomes(Case):
         client = self.connect([self.relay(near), self.relay(far)])
         with mock.patch("holt._cluster.RETURN_WINDOW", 60):
             client.get("/")
-            self.assertTrue(synced.wait(30))
+            self.assertTrue(synced.wait(30), "the client sent no sync to its first endpoint within 30 s")
         eventually(lambda: all(thread.name != "holt return" for thread in threading.enumerate()))
         client.get("/")
         return served[-1]
@@ -347,7 +356,7 @@ class Outcomes(Case):
                 client.register(self.path + "-instance", "up")
             else:
                 client.create(self.path)
-            self.assertTrue(synced.wait(30))
+            self.assertTrue(synced.wait(30), "the client sent no sync to its first endpoint within 30 s")
         eventually(lambda: client.get("/") and served.is_set())
 
     def test_unknown_error_code_is_passed_on(self):
@@ -459,7 +468,7 @@ class Resolver(Case):
         lookup.side_effect = deny_late
         for _ in range(3):
             client.get(self.path)
-        self.assertEqual(lookup.call_count, 1)
+        self.assertEqual(lookup.call_count, 1, "three reads must share one lookup")
         answered.set()
         with mock.patch("holt._cluster.backoff", return_value=3600):
             self.assertRaisesRegex(holt.Unavailable, "no such host", eventually, lambda: not client.get(self.path))
@@ -504,12 +513,17 @@ class Closing(Case):
                 down.set()
             with mock.patch("holt._closer.EXIT_WAIT", 60):
                 client.close()
-            eventually(lambda: all(thread.name != "holt close" for thread in threading.enumerate()))
-            self.await_entries(int(outage))
+            with self.subTest(outage=outage):
+                eventually(lambda: all(thread.name != "holt close" for thread in threading.enumerate()))
+                self.await_entries(int(outage))
 
     def run_program(self, source, endpoint=ENDPOINT):
         start = f"import asyncio, holt\nclient = holt.Client({endpoint!r}, session_timeout={LONG_SESSION})\n"
-        subprocess.run([sys.executable, "-c", f"{start}path = {self.path!r}\n{source}"], check=True, timeout=120)
+        try:
+            program = subprocess.run([sys.executable, "-c", f"{start}path = {self.path!r}\n{source}"], timeout=120)
+        except subprocess.TimeoutExpired:
+            self.fail("the program was still running after 120 s, want it to exit")
+        self.assertEqual(program.returncode, 0, "the program must exit with status 0")
 
     def test_exit_removes_a_cancelled_waiter_but_not_a_holder(self):
         """When a program exits, its cancelled lock request has left the queue, but the lock that it holds stays."""
@@ -549,9 +563,10 @@ class Sessions(Case):
         for clock in ("time", "monotonic"):
             lock, real = self.client.lock(f"{self.path}/{clock}"), getattr(time, clock)
             with mock.patch(f"time.{clock}", lambda real=real: real() + 30):
-                self.assertFalse(lock.held)
-            self.assertTrue(lock.lost.wait(30))
-            self.assertRaises(holt.LockLost, lock.release)
+                self.assertFalse(lock.held, f"the lock is still held after time.{clock}() passed its lease")
+            self.assertTrue(lock.lost.wait(30), f"lost was not set after time.{clock}() passed the lease")
+            with self.subTest(clock=clock):
+                self.assertRaises(holt.LockLost, lock.release)
 
     def test_lease_counts_from_sending(self):
         """A session's timeout starts when the client sends its request, and not when the response arrives."""
@@ -565,9 +580,9 @@ class Sessions(Case):
 
         with mock.patch("time.time", lambda: real() + skew[0]):
             session = self.connect(self.relay(respond), timeout=1000).session(600)
-            self.assertTrue(session.alive)
+            self.assertTrue(session.alive, "the session expired 100 s into its timeout of 600 s")
             skew[0] = 600
-            self.assertFalse(session.alive)
+            self.assertFalse(session.alive, "the session is still alive a whole timeout after its request was sent")
 
     def test_renewal_outlasts_a_balancer_that_keeps_choosing_a_frozen_member(self):
         """A session survives although its first three keepalive requests to its only endpoint hang."""
@@ -582,7 +597,7 @@ class Sessions(Case):
 
         session = self.connect(self.relay(respond)).session(9)
         self.addCleanup(thawed.set)
-        self.assertFalse(session.lost.wait(9))
+        self.assertFalse(session.lost.wait(9), "the session was lost although only its first three keepalives hang")
 
 
 class Forks(Case):
@@ -595,7 +610,7 @@ class Forks(Case):
             finally:
                 traceback.print_exc()
                 os._exit(1)
-        self.assertEqual(os.waitpid(child, 0)[1], 0)
+        self.assertEqual(os.waitpid(child, 0)[1], 0, "the wait status of the forked child must be 0; see its traceback")
 
     def test_live_values_and_watches_continue_in_both_processes_after_a_fork(self):
         self.client.put(self.path, "1")
@@ -603,12 +618,12 @@ class Forks(Case):
 
         def work():
             self.client.put(self.path, "2")
-            self.assertTrue(live.error or live.value == 2)
+            self.assertTrue(live.error or live.value == 2, f"the child has the value {live.value}, want 2 or an error")
             self.client.put(self.path, "3")
             verify()
 
         def verify():
-            eventually(lambda: live.value == 3)
+            eventually(lambda: live.value == 3, lambda: (live.value, live.error))
             self.assertEqual([next(watch).data, next(watch).data], [b"2", b"3"])
 
         self.in_child(work)
@@ -639,7 +654,7 @@ class Locks(Case):
         """
         with self.client.lock(self.path) as lock, ThreadPoolExecutor() as pool:
             self.assertRaises(holt.BadArguments, pool.submit(lock.__enter__).result)
-            self.assertTrue(lock.held)
+            self.assertTrue(lock.held, "the lock must stay held after another thread has tried to enter it")
         self.assertRaises(holt.LockLost, lock.__enter__)
         unentered = self.client.lock(self.path)
         unentered.release()
@@ -671,7 +686,8 @@ class Locks(Case):
                 waiter = pool.submit(owner.lock, self.path, cancel=cancel)
                 self.await_entries(2)
                 cancel.set()
-                self.assertRaises(holt.Cancelled, waiter.result)
+                with self.assertRaises(holt.Cancelled, msg=f"{type(owner).__name__}.lock() was cancelled"):
+                    waiter.result()
                 self.await_entries(1)
 
     def test_cancelled_task_leaves_the_queue_or_releases_the_lock(self):
@@ -702,7 +718,7 @@ class Locks(Case):
             skew = LONG_SESSION / 4
             lock = session.lock(self.path)
             skew = LONG_SESSION
-            self.assertFalse(lock.held)
+            self.assertFalse(lock.held, "the lock is still held a whole timeout after its session was opened")
 
     def test_exclusive_lock_admits_one_holder_and_a_semaphore_admits_up_to_its_limit(self):
         """A holder can also commit a fenced write, a released lock raises LockLost, and a later holder gets a higher
@@ -722,7 +738,7 @@ class Locks(Case):
         with self.assertRaises(holt.LockLost), self.client.session().lock(self.path) as lock:
             self.client.delete(lock.path)
             self.assertRaises(holt.NoNode, lock.transaction().create(self.path + "-fenced").commit)
-            self.assertTrue(lock.lost.wait(60))
+            self.assertTrue(lock.lost.wait(60), "lost was not set within 60 s after the lock's znode was deleted")
 
     def test_delayed_request_cannot_take_an_abandoned_lock(self):
         """A lock request is delayed until the client has given up and withdrawn it. When it finally arrives, it gets
@@ -741,7 +757,7 @@ class Locks(Case):
         session = self.connect(self.relay(respond), timeout=3).session()
         self.assertRaises(holt.Unavailable, session.lock, self.path, timeout=0)
         deliver.set()
-        self.assertTrue(released.wait(60))
+        self.assertTrue(released.wait(60), "the client did not withdraw its lock request within 60 s")
         self.assertEqual(forward(*delayed[0])[0], 404)
         self.client.lock(self.path, timeout=0).release()
 
@@ -749,9 +765,9 @@ class Locks(Case):
         with self.client.leader(self.path) as leader:
             self.assertIsNone(leader.value)
             with self.client.elect(self.path, "a") as term:
-                eventually(lambda: leader.value == holt.Leader(term.path, b"a", term.token))
+                eventually(lambda: leader.value == holt.Leader(term.path, b"a", term.token), lambda: leader.value)
                 threading.Thread(target=self.client.elect, args=(self.path, "b")).start()
-            eventually(lambda: leader.value and leader.value.data == b"b")
+            eventually(lambda: leader.value and leader.value.data == b"b", lambda: leader.value)
 
 
 class Watches(Case):
@@ -834,7 +850,7 @@ class Watches(Case):
             snapshots.append((value, len(value)))
             if len(value) == 2000:
                 break
-        self.assertLess(group._revision, 100)
+        self.assertLess(group._revision, 100, "1000 transactions must cause fewer than 100 snapshots")
         for value, size in snapshots:
             self.assertEqual(list(value), sorted(f"{kind}{i}" for kind in "ab" for i in range(size // 2)))
 
@@ -847,7 +863,7 @@ class Watches(Case):
 
         change = message("", zxid=3, events=[{"type": "NodeDeleted", "path": "/g/d"}])
         group = self.connect_to_streams(state(1, "b", "c"), state(2, "c", "c/below", "d", "a") + change).members("/g")
-        eventually(lambda: list(group.value) == ["a", "c"])
+        eventually(lambda: list(group.value) == ["a", "c"], lambda: group.value)
 
     def test_leader_sends_fewer_than_100_reads_for_a_burst_of_1000_transactions(self):
         leader = self.connect_to_burst([f"/g/{i}"] for i in range(1000)).leader("/g")
@@ -857,7 +873,7 @@ class Watches(Case):
     def test_parser_sees_every_change_of_a_burst(self):
         parsed = []
         self.connect_to_burst([["/g"]] * 99).live("/g", lambda data: parsed.append(int(data)))
-        eventually(lambda: parsed == list(range(1, 101)))
+        eventually(lambda: parsed == list(range(1, 101)), lambda: parsed)
 
     def test_live_value_keeps_the_last_good_state(self):
         """A live value keeps its last good value and reports an error while its znode is unparsable or deleted, and
@@ -869,9 +885,9 @@ class Watches(Case):
             values = iter(live)
             self.assertEqual(next(values), 1)
             self.client.put(self.path, "{")
-            eventually(lambda: isinstance(live.error, json.JSONDecodeError))
+            eventually(lambda: isinstance(live.error, json.JSONDecodeError), lambda: live.error)
             self.client.delete(self.path)
-            eventually(lambda: isinstance(live.error, holt.NoNode))
+            eventually(lambda: isinstance(live.error, holt.NoNode), lambda: live.error)
             self.assertEqual(live.value, 1)
             self.client.put(self.path, "2")
             self.assertEqual((next(values), live.error), (2, None))
@@ -888,25 +904,29 @@ class Watches(Case):
             return len(histories) > 10 and len(histories[10]) > 1
 
         eventually(add_value)
-        eventually(lambda: all(history[-1] == len(histories) for history in histories))
+        eventually(lambda: all(history[-1] == len(histories) for history in histories), lambda: histories)
         self.assertEqual(histories, [sorted(set(history)) for history in histories])
 
     def test_live_groups_that_share_a_stream_each_receive_only_their_own_members(self):
         paths = [self.path, self.path + "/a", self.path + "/ab", self.path + "/a"]
         outer, first, second, twin = (self.client.members(path) for path in paths)
         twin.close()
+
+        def values():
+            return [live.value for live in (outer, first, second, twin)]
+
         for data in (b"1", b"2"):
             self.client.put(self.path + "/a/x", data, parents=True)
             self.client.put(self.path + "/ab/y", data, parents=True)
             want = [{"a": b"", "ab": b""}, {"x": data}, {"y": data}, {}]
-            eventually(lambda want=want: [live.value for live in (outer, first, second, twin)] == want)
+            eventually(lambda want=want: values() == want, lambda want=want: f"{values()}, want {want}")
 
 
 class Registrations(Case):
     def test_registration_is_recreated_after_its_session_is_killed_and_removed_when_closed(self):
         path = self.path + "/a"
         with self.client.members(self.path) as members, self.client.register(path, "here"):
-            eventually(lambda: members.value == {"a": b"here"})
+            eventually(lambda: members.value == {"a": b"here"}, lambda: members.value)
             first = self.client.get(path).stat
             run_holt("session", "kill", first.ephemeral_owner)
             eventually(lambda: (stat := self.client.exists(path)) and stat.czxid != first.czxid)
@@ -921,7 +941,7 @@ class Registrations(Case):
                 time.sleep(0.5)
             events = [next(watch) for _ in range(4)]
             self.assertEqual([event.type for event in events], ["deleted", "created"] * 2)
-            self.assertEqual(events[0].zxid, events[1].zxid)
+            self.assertEqual(events[0].zxid, events[1].zxid, "the takeover must be one transaction")
             self.assertEqual(self.client.get(self.path).text, "old")
         self.client.create(self.path)
         self.assertRaises(holt.NodeExists, self.client.register, self.path)

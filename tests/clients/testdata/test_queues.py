@@ -59,14 +59,16 @@ class Queues(Case):
 
         client = self.connect(self.relay(refuse))
         self.client.enqueue(self.path, "sweep")
-        for settle in [finish, lambda job: job.fail("no broom"), holt.Job.release]:
+        endings = {"finish": finish, "fail": lambda job: job.fail("no broom"), "release": holt.Job.release}
+        for name, settle in endings.items():
             job = client.take(self.path, backoff=0, timeout=60)
             refusing.set()
             settle(job)
             refused.clear()
-            eventually(lambda: len(refused) >= 2)  # The retries in the background have been refused too.
+            # The retries in the background must be refused too.
+            eventually(lambda: len(refused) >= 2, lambda name=name: f"the retries {refused} after {name}()")
             refusing.clear()
-        eventually(lambda: self.status()["ready"] == 1)
+        eventually(lambda: self.status()["ready"] == 1, self.status)
 
     def test_lost_session_is_closed_after_its_last_job(self):
         """A worker's session is lost while it has two jobs. The client closes the session, which returns both items to
@@ -81,7 +83,7 @@ class Queues(Case):
         self.assertRaises(holt.ClaimLost, first.__enter__)
         self.assertRaises(holt.WaitTimeout, self.client.take, self.path, timeout=0.5)
         self.assertRaises(holt.ClaimLost, last.finish)
-        eventually(lambda: self.status()["ready"] == 2)
+        eventually(lambda: self.status()["ready"] == 2, self.status)
 
     def test_session_that_is_lost_after_its_last_job_is_closed(self):
         """A worker releases its job during an outage, and its session is then lost. The client closes that session once
@@ -94,7 +96,7 @@ class Queues(Case):
         job.release()
         lose(job)
         down.clear()
-        eventually(lambda: self.status()["ready"] == 1)
+        eventually(lambda: self.status()["ready"] == 1, self.status)
 
     def test_an_item_whose_on_finish_transaction_fails_stays_queued_with_the_reason(self):
         self.client.enqueue(self.path, "sweep")
@@ -109,7 +111,7 @@ class Queues(Case):
             job.on_finish.create(f"{self.path}/result")
             self.client.delete(f"{job.path}/taken")
             successor = self.client.take(self.path)
-            self.assertTrue(job.lost.wait(60))
+            self.assertTrue(job.lost.wait(60), "lost was not set within 60 s after the claim was taken over")
         successor.finish()
         self.assertEqual(self.client.children(self.path), [])
 
@@ -148,7 +150,7 @@ class Queues(Case):
         for data in "ab":
             self.client.enqueue(self.path, data)
         self.assertRaises(holt.Unavailable, self.connect(self.relay(drop)).take, self.path, timeout=0)
-        eventually(lambda: self.status()["ready"] == 2)
+        eventually(lambda: self.status()["ready"] == 2, self.status)
         self.assertEqual([item["attempt"] for item in self.status()["items"]], [1, 0])
 
     def test_wait_for_and_take_end_at_their_timeout_or_cancellation_and_take_rejects_invalid_options(self):
@@ -161,7 +163,8 @@ class Queues(Case):
         threading.Timer(0.1, cancel.set).start()
         self.assertRaises(holt.Cancelled, self.client.take, self.path, cancel=cancel)
         for rules in [{"backoff": -1}, {"max_attempts": 2}, {"dead_letter": self.path + "/"}, {"acl": ""}]:
-            self.assertRaises(holt.BadArguments, self.client.take, self.path, **rules)
+            with self.subTest(rules=rules):
+                self.assertRaises(holt.BadArguments, self.client.take, self.path, **rules)
 
     def test_tasks_wait_outside_the_default_pool_and_can_be_cancelled(self):
         """Waiting take_async() and wait_for_async() calls do not occupy the only thread of asyncio's default executor.
@@ -180,12 +183,12 @@ class Queues(Case):
             for name in [*"abcde", "endless"]:
                 await asyncio.to_thread(self.client.enqueue, self.path, name)
             await results
-            await asyncio.to_thread(eventually, lambda: self.status()["running"] == 1)
+            await asyncio.to_thread(eventually, lambda: self.status()["running"] == 1, self.status)
             for worker in workers:
                 worker.cancel()
 
         asyncio.run(main())
-        eventually(lambda: self.status()["ready"] == 1)
+        eventually(lambda: self.status()["ready"] == 1, self.status)
 
 
 if __name__ == "__main__":
