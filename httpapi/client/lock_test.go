@@ -180,7 +180,7 @@ func TestExclusiveLockWaitsForAllSharedHolders(t *testing.T) {
 		for range 2 {
 			h, err := lock(t.Context())
 			if err != nil {
-				t.Fatalf("%s: acquiring a shared lock: %v", name, err)
+				t.Fatalf("%s: acquiring a shared lock failed: %v, want it to succeed", name, err)
 			}
 			held = append(held, h)
 		}
@@ -188,7 +188,7 @@ func TestExclusiveLockWaitsForAllSharedHolders(t *testing.T) {
 		go func() {
 			h, err := session.RWMutex("/a").Lock(t.Context())
 			if err != nil {
-				t.Errorf("Lock() = %v, want nil", err)
+				t.Errorf("%s: the exclusive Lock() = %v, want nil", name, err)
 			}
 			exclusive <- h
 		}()
@@ -200,11 +200,11 @@ func TestExclusiveLockWaitsForAllSharedHolders(t *testing.T) {
 			default:
 			}
 			if err := h.Unlock(t.Context()); err != nil {
-				t.Errorf("Unlock() = %v, want nil", err)
+				t.Errorf("%s: Unlock() of a shared lock = %v, want nil", name, err)
 			}
 		}
 		if err := (<-exclusive).Unlock(t.Context()); err != nil {
-			t.Errorf("Unlock() = %v, want nil", err)
+			t.Errorf("%s: Unlock() of the exclusive lock = %v, want nil", name, err)
 		}
 		awaitQueueLength(t, s, 0)
 	}
