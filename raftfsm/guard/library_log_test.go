@@ -201,7 +201,7 @@ func TestLibraryInstallsASnapshotThatIsOlderThanItsState(t *testing.T) {
 		}
 		noError(t, v.b.InstallSnapshot("a", "a", req, &raft.InstallSnapshotResponse{}, &bytes.Buffer{}))
 		if _, restores := v.fsm.seen(); restores != 1 || v.AppliedIndex() != 2 {
-			t.Errorf("%d restores and AppliedIndex() = %d, want 1 and 2", restores, v.AppliedIndex())
+			t.Errorf("after InstallSnapshot(), the state was restored %d times and AppliedIndex() = %d, want 1 and 2", restores, v.AppliedIndex())
 		}
 	})
 }

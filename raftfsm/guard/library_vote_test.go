@@ -276,7 +276,7 @@ func TestLibraryRejectsAnEmptyBootstrapOnItsMainLoop(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		bootstrap := func() {
 			if err := v.BootstrapCluster(raft.Configuration{}).Error(); err == nil {
-				t.Errorf("a %v accepted the empty configuration", v.State())
+				t.Errorf("BootstrapCluster() with an empty configuration succeeded on a %v, want an error", v.State())
 			}
 		}
 		bootstrap()

@@ -165,7 +165,7 @@ func TestFailedAndDroppedSnapshotsLeaveNoFiles(t *testing.T) {
 		t.Helper()
 		all, err := os.ReadDir(filepath.Join(dir, SnapshotDir))
 		if err != nil || len(all) != want {
-			t.Errorf("the snapshot directory has %v, %v, want %d entries", all, err, want)
+			t.Errorf("ReadDir() of the snapshot directory = %v, %v, want %d entries", all, err, want)
 		}
 	}
 	noError(t, create(1).Close())

@@ -122,7 +122,7 @@ func TestAnEntryKeepsAllItsFieldsAcrossACrash(t *testing.T) {
 			var e raft.Log
 			must(t, l.GetLog(w.Index, &e))
 			if !e.AppendedAt.Equal(w.AppendedAt) {
-				t.Errorf("after the crash, AppendedAt = %v, want %v", e.AppendedAt, w.AppendedAt)
+				t.Errorf("after the crash, entry %d has AppendedAt = %v, want %v", w.Index, e.AppendedAt, w.AppendedAt)
 			}
 			if e.AppendedAt = w.AppendedAt; fmt.Sprint(e) != fmt.Sprint(*w) {
 				t.Errorf("GetLog() = %+v, want %+v", e, *w)

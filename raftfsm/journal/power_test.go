@@ -372,7 +372,7 @@ func TestMarksSurviveStartsThatFail(t *testing.T) {
 		m.losePower()
 		m.left = -1
 		if _, err := m.open(); err != nil {
-			t.Fatalf("seed %d: open() after the power loss failed: %v", seed, err)
+			t.Fatalf("seed %d: open() after the power loss = %v, want nil", seed, err)
 		}
 	}
 }

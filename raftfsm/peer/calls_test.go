@@ -365,20 +365,20 @@ func TestConnectionsAreRefusedUntilTheirKindIsServed(t *testing.T) {
 		_, err := birch.Dial(t.Context(), at("ash"), nil)
 		var refused *RefusedError
 		if !errors.As(err, &refused) || refused.Reason != NotServing {
-			t.Errorf("before Serve: %v, want a NotServing refusal", err)
+			t.Errorf("Dial() before Serve() = %v, want a NotServing refusal", err)
 		}
 		if err := ash.Serve(map[byte]Route{kindEcho: {}}); err == nil {
 			t.Error("Serve() accepted a route without a handler")
 		}
 		if err := ash.Serve(echoRoutes()); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Serve() with valid routes = %v, want nil", err)
 		}
 		if err := ash.Serve(echoRoutes()); err == nil {
 			t.Error("a second Serve() succeeded, want an error")
 		}
 		dial(t, birch, at("ash"), nil)
 		if _, _, err := birch.connect(t.Context(), at("ash"), KindRaft); !errors.As(err, &refused) || refused.Reason != NotServing {
-			t.Errorf("before RaftLayer: %v, want a NotServing refusal", err)
+			t.Errorf("opening a Raft connection before RaftLayer() = %v, want a NotServing refusal", err)
 		}
 	})
 }

@@ -71,7 +71,7 @@ func FuzzHandshakeMessages(f *testing.F) {
 		r := bytes.NewReader(data)
 		if h, helloBytes, err := readHello(r); err == nil {
 			if again := h.append(nil); !bytes.Equal(again, helloBytes) || !bytes.HasPrefix(data, helloBytes) || r.Len() != len(data)-len(helloBytes) {
-				t.Fatalf("hello %q came back as %q, want the same bytes", helloBytes, again)
+				t.Fatalf("readHello() returned %q, consumed %q and encodes as %q, want the same bytes", helloBytes, data[:len(data)-r.Len()], again)
 			}
 			if h.name == "" {
 				t.Fatal("readHello() accepted an empty name")
@@ -79,13 +79,14 @@ func FuzzHandshakeMessages(f *testing.F) {
 		}
 		r = bytes.NewReader(data)
 		if b, err := readChallenge(r); err == nil && (!bytes.HasPrefix(data, b) || r.Len() != len(data)-challengeSize) {
-			t.Fatalf("readChallenge() = %q, want it to consume and return exactly the first challengeSize bytes", b)
+			t.Fatalf("readChallenge() returned %q and consumed %q, want both to be the first %d bytes", b, data[:len(data)-r.Len()], challengeSize)
 		}
 		r = bytes.NewReader(data)
 		if v, covered, proof, err := readVerdict(r); err == nil {
 			if again := v.append(nil); !bytes.Equal(again, covered) || len(proof) != proofSize ||
 				!bytes.HasPrefix(data, append(covered[:len(covered):len(covered)], proof...)) || r.Len() != len(data)-len(covered)-proofSize {
-				t.Fatalf("verdict %q came back as %q, want the same bytes", covered, again)
+				t.Fatalf("readVerdict() returned %q with the proof %q, consumed %q and encodes as %q, want the same verdict and a proof of %d bytes",
+					covered, proof, data[:len(data)-r.Len()], again, proofSize)
 			}
 		}
 	})

@@ -44,7 +44,7 @@ func TestMembersOfOneClusterConnect(t *testing.T) {
 				t.Errorf("%v answered as %q, want ash", to, c.Name())
 			}
 			if got, err := c.Call(t.Context(), kindEcho, []byte("hi")); err != nil || string(got) != "hi" {
-				t.Errorf("Call() = %q, %v, want \"hi\"", got, err)
+				t.Errorf("Call() to %v = %q, %v, want \"hi\"", to, got, err)
 			}
 		}
 	})

@@ -65,7 +65,7 @@ func dial(t *testing.T, m *Mux, to Target, push OnPush) *Conn {
 	t.Helper()
 	c, err := m.Dial(t.Context(), to, push)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Dial(%v) = %v, want a connection", to, err)
 	}
 	t.Cleanup(func() { c.Close() })
 	return c

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// A frame may take much longer than the timeout as long as the link makes progress, but a stalled link still times out.
+// On a Line (a connection that carries one call at a time), writing a frame may take much longer than the timeout as long
+// as the link makes progress. A write on a stalled link still times out.
 func TestALineSendsALargeFrameOverASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout, steps = 5 * time.Second, 16
@@ -27,7 +28,7 @@ func TestALineSendsALargeFrameOverASlowLink(t *testing.T) {
 			}
 		}()
 		if err := line.Request(1, payload); err != nil {
-			t.Errorf("a request on a slow link failed: %v", err)
+			t.Errorf("Request() on a slow link = %v, want nil", err)
 			time.Sleep(timeout) // The reader exits.
 			return
 		}

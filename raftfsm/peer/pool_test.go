@@ -38,7 +38,7 @@ func TestAPoolReusesOneConnectionForAMember(t *testing.T) {
 		member(t, n, "ash", echoRoutes())
 		first, err := p.Get(t.Context(), at("ash"))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Get() after the member started = %v, want a connection", err)
 		}
 		for range 10 {
 			if c, err := p.Get(t.Context(), at("ash")); c != first || err != nil {
@@ -66,7 +66,7 @@ func TestAPoolWarnsAboutAMemberThatIsNotServingOnlyAfterAGracePeriod(t *testing.
 		pool(t, start("birch"), PoolConfig{}).Try(at("ash"))
 		time.Sleep(startGrace / 2)
 		if got := logged.String(); got != "" {
-			t.Errorf("got warnings during the start:\n%s", got)
+			t.Errorf("the pool logged warnings during the grace period, want none:\n%s", got)
 		}
 		time.Sleep(startGrace)
 		if got := logged.String(); !strings.Contains(got, "ash cannot be reached") {
@@ -96,7 +96,7 @@ func TestPoolReportsALostConnectionAndRedials(t *testing.T) {
 		n.Kill("ash")
 		ash.Close()
 		if to := <-downs; to != at("ash") {
-			t.Errorf("%v went down, want ash", to)
+			t.Errorf("OnDown was called for %v, want ash", to)
 		}
 		if !<-dead {
 			t.Error("Refused() = false for the killed member, want true")

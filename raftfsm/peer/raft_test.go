@@ -121,7 +121,7 @@ func write(t *testing.T, x *node, commands int) {
 	t.Helper()
 	for range commands {
 		if err := x.raft.Apply([]byte("x"), time.Minute).Error(); err != nil {
-			t.Fatal(err)
+			t.Fatalf("Apply() on %s = %v, want nil", x.name, err)
 		}
 	}
 }
@@ -172,7 +172,7 @@ func TestRaftRunsOverTheLayer(t *testing.T) {
 				t.Errorf("%s applied %d commands, want 125", x.name, got)
 			}
 			if got := string(x.raft.Leader()); got != "ash:7" && got != "birch:7" && got != "cedar:7" {
-				t.Errorf("leader's address %q, want a member's address", got)
+				t.Errorf("Leader() on %s = %q, want a member's address", x.name, got)
 			}
 		}
 	})
@@ -192,11 +192,11 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 		}
 		c, err := out.Dial("ash:7", time.Second)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Dial() to the first layer = %v, want a connection", err)
 		}
 		in, err := first.Accept()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Accept() on the first layer = %v, want a connection", err)
 		}
 		io.WriteString(c, "vote")
 		got := make([]byte, 4)
@@ -209,20 +209,20 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 			t.Error("Accept() succeeded on the replaced layer, want an error")
 		}
 		if _, err := c.Read(got); err != io.EOF {
-			t.Errorf("the first layer's connection: %v, want EOF", err)
+			t.Errorf("Read() on a connection of the replaced layer = %v, want EOF", err)
 		}
 		for range RaftBacklog {
 			if _, err := out.Dial("ash:7", time.Second); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Dial() to the second layer within its backlog = %v, want a connection", err)
 			}
 		}
 		synctest.Wait()
 		over, err := out.Dial("ash:7", time.Second)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Dial() beyond the backlog = %v, want a connection that is then closed", err)
 		}
 		if _, err := over.Read(got); err != io.EOF {
-			t.Errorf("a connection over the backlog: %v, want EOF", err)
+			t.Errorf("Read() on a connection beyond the backlog = %v, want EOF", err)
 		}
 		second.Close()
 		out.Close()

@@ -78,7 +78,7 @@ func dialAndEcho(t *testing.T, from *Mux, to string) error {
 	}
 	defer c.Close()
 	if got, err := c.Call(t.Context(), kindEcho, []byte("hi")); err != nil || string(got) != "hi" {
-		t.Errorf("Call() = %q, %v, want an echo", got, err)
+		t.Errorf("Call() from %s to %s = %q, %v, want an echo", from.cfg.Name, to, got, err)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func TestMembersTalkInTLS(t *testing.T) {
 				}
 				c, err := open("birch").Dial(t.Context(), at("ash"), nil)
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("Dial() over TLS = %v, want a connection", err)
 				}
 				word := []byte("a word that nobody else is to read")
 				if got, err := c.Call(t.Context(), kindEcho, word); err != nil || !bytes.Equal(got, word) {
@@ -432,12 +432,12 @@ func TestAnInterruptedHandshakeIsNotDescribedAsFailedAuthentication(t *testing.T
 			for _, name := range []string{"frozen", "killed"} {
 				_, err := dialer.Dial(t.Context(), at(name), nil)
 				if err == nil || strings.Contains(err.Error(), "authentication") || strings.Contains(err.Error(), "?") {
-					t.Errorf("Dial(%s) = %v, want an error without the word \"authentication\" or a question mark", name, err)
+					t.Errorf("Dial(%s) from the %s member = %v, want an error without the word \"authentication\" or a question mark", name, dialer.cfg.Name, err)
 				}
 			}
 		}
 		if _, err := plaintext.Dial(t.Context(), at("secure"), nil); !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "requires TLS") {
-			t.Errorf("Dial(secure) = %v, want an error that says that TLS is required", err)
+			t.Errorf("Dial(secure) = %v, want an ErrAuth that says that TLS is required", err)
 		}
 	})
 }

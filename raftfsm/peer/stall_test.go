@@ -37,13 +37,13 @@ func TestRaftRequestMayBeSlowButMustNotStall(t *testing.T) {
 			}
 		}()
 		if _, err := io.ReadFull(in, make([]byte, 10)); err != nil {
-			t.Fatalf("reading a slow request: %v", err)
+			t.Fatalf("reading a slow request = %v, want nil", err)
 		}
 		if _, err := in.Write([]byte("response")); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := in.Read(make([]byte, 1)); err != nil {
-			t.Fatalf("reading from a connection that was idle: %v", err)
+			t.Fatalf("reading from a connection that was idle = %v, want nil", err)
 		}
 		start := time.Now()
 		if _, err := in.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != RequestStallTimeout {
@@ -63,7 +63,7 @@ func TestStalledFrameEndsTheConnection(t *testing.T) {
 		conn := dial(t, member(t, n, "birch", nil), at("ash"), nil)
 		time.Sleep(time.Hour)
 		if err := conn.Err(); err != nil {
-			t.Fatalf("an idle connection ended: %v", err)
+			t.Fatalf("Err() after an idle hour = %v, want nil", err)
 		}
 		frame := appendFrame(nil, 1, kindEcho, []byte("payload"))
 		if _, err := conn.nc.Write(frame[:len(frame)-1]); err != nil {
@@ -71,7 +71,7 @@ func TestStalledFrameEndsTheConnection(t *testing.T) {
 		}
 		time.Sleep(UserTimeout + time.Millisecond)
 		if conn.Err() == nil {
-			t.Error("the receiver is still waiting for the rest of the frame")
+			t.Error("the connection is open after a frame was incomplete for UserTimeout, want it closed")
 		}
 	})
 }

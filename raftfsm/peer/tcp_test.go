@@ -106,7 +106,7 @@ func TestMemberWithoutASecretUsesOnlyLoopback(t *testing.T) {
 	open.BindAddr = "127.0.0.1:0"
 	ash, err := Listen(open)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Listen() on loopback without a secret = %v, want nil", err)
 	}
 	defer ash.Close()
 	ash.Serve(echoRoutes())
@@ -126,7 +126,7 @@ func TestMemberWithoutASecretUsesOnlyLoopback(t *testing.T) {
 	defer birch.Close()
 	c, err := birch.Dial(t.Context(), Target{Name: "ash", Addr: "near:7"}, nil)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Dial() over loopback without a secret = %v, want a connection", err)
 	}
 	c.Close()
 	if _, err := birch.Dial(t.Context(), Target{Addr: "far:7"}, nil); err == nil || !strings.Contains(err.Error(), "another machine") {
@@ -176,7 +176,7 @@ func TestFailedAcceptIsReportedAndRetried(t *testing.T) {
 	ash.Serve(echoRoutes())
 	c, err := overTCP(t, "birch", nil).Dial(t.Context(), Target{Addr: ln.Addr().String()}, nil)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("Dial() after three failed accepts = %v, want a connection", err)
 	}
 	c.Close()
 	if got := tasks.Failures(); len(got) != 1 || got[0].Error != "too many open files" {

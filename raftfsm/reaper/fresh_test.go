@@ -54,7 +54,7 @@ func TestAShortTTLExpiresPromptlyDespiteABacklogInAnotherSubtree(t *testing.T) {
 			}
 			f.advance(3 * time.Second)
 			if f.remaining(claimPath, 1) != 0 {
-				f.Fatalf("the claim exists 3 s after its TTL (new leader: %t)", newLeader)
+				f.Fatalf("the claim exists 3 s after its TTL (new leader: %t), want it deleted", newLeader)
 			}
 		}
 		f.advance(time.Until(expired.Add(keys*time.Second/MaxPerSecond + LeaderGrace + 2*batchPause)))
@@ -113,7 +113,7 @@ func TestAZnodeThatExpiresBeforeItsWriteIsAppliedOvertakesAFlood(t *testing.T) {
 			f.advance(step)
 		}
 		if f.remaining(claimPath, 1) != 0 {
-			f.Error("the znode exists 2 s after its TTL")
+			f.Error("the znode exists 2 s after its TTL, want it deleted ahead of the backlog")
 		}
 	})
 }

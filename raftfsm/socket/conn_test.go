@@ -46,7 +46,7 @@ func requireError(t *testing.T, err error, op string, want error) {
 	t.Helper()
 	e, ok := err.(*net.OpError)
 	if !ok || e.Op != op || !errors.Is(err, want) || e.Timeout() != (want == os.ErrDeadlineExceeded) {
-		t.Fatalf("got the error %v, want %s: %v", err, op, want)
+		t.Fatalf("the %s returned %v (%T), want a *net.OpError for %q that wraps %q, with Timeout() = %t", op, err, err, op, want, want == os.ErrDeadlineExceeded)
 	}
 }
 

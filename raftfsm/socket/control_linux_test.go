@@ -82,7 +82,7 @@ func TestPeerClosedDetectsACloseOrResetDespiteUnreadInput(t *testing.T) {
 		control := socket.ControlOf(c)
 		peer.Write([]byte("unread"))
 		if control.PeerClosed() {
-			t.Error("PeerClosed() = true for an open connection")
+			t.Error("PeerClosed() = true for an open connection with unread input, want false")
 		}
 		socket.ControlOf(peer).ResetOnClose(reset)
 		peer.Close()

@@ -68,7 +68,7 @@ func TestFilters(t *testing.T) {
 			r.want(live, c.want...)
 			late := r.subscribe(c.Filter, 0)
 			if !late.behind {
-				t.Error("the late subscription is not behind")
+				t.Error("a subscription that starts in the past is live, want it to read from the event buffer")
 			}
 			r.want(late, c.want...)
 			r.want(live)

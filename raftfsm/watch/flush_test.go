@@ -186,7 +186,7 @@ func TestPublishIgnoresAnOlderState(t *testing.T) {
 		r.hub.Publish(old)
 		synctest.Wait()
 		if r.hub.upTo() != r.Zxid() {
-			t.Errorf("the hub is at zxid %d, want %d", r.hub.upTo(), r.Zxid())
+			t.Errorf("after an older state was published, the hub is at zxid %d, want %d", r.hub.upTo(), r.Zxid())
 		}
 		r.doAndDispatch(write("/a"))
 		r.want(s, lines(4, 5)...)
@@ -210,7 +210,8 @@ func TestFlushedReturnsOnCancelOrClose(t *testing.T) {
 			t.Errorf("the calls of Flushed() returned %v and %v, want canceled and closed", *err, *err2)
 		}
 		if f := &r.hub.flushes; f.n.Load() != 0 || len(f.undispatched)+len(f.session) != 0 {
-			t.Error("a finished Flushed() call is still registered")
+			t.Errorf("after both Flushed() calls returned, the hub counts %d calls and has %d undispatched and %d session entries, want none",
+				f.n.Load(), len(f.undispatched), len(f.session))
 		}
 	})
 }

@@ -27,19 +27,19 @@ func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 		r.doAndPublish(write("/a"))
 	}
 	if s.behind || len(s.pending) != MaxPending {
-		t.Fatalf("behind %t with %d messages, want a live subscription with a full queue", s.behind, len(s.pending))
+		t.Fatalf("with a full queue, behind = %t and %d messages are pending, want false and %d", s.behind, len(s.pending), MaxPending)
 	}
 	for range 100 {
 		r.doAndPublish(write("/a"))
 	}
 	if !s.behind || len(s.pending) != MaxPending {
-		t.Fatalf("behind %t with %d messages, want a lagging subscription with a full queue", s.behind, len(s.pending))
+		t.Fatalf("after the overflow, behind = %t and %d messages are pending, want true and %d", s.behind, len(s.pending), MaxPending)
 	}
 	<-s.Ready()
 	buf := make([]*Message, 1000)
 	n, upTo, _ := s.Take(buf)
 	if n != MaxPending || upTo != buf[n-1].Zxid || !ready(s) {
-		t.Errorf("the first Take() returned %d messages up to %d, want the queue up to %d and more to come", n, upTo, buf[n-1].Zxid)
+		t.Errorf("the first Take() returned %d messages up to %d, want %d up to %d and Ready() signaled again", n, upTo, MaxPending, 1+MaxPending)
 	}
 	r.want(s, lines(2+MaxPending, 101+MaxPending)...)
 	if s.behind || cap(s.pending) > maxIdleQueue {
@@ -66,7 +66,7 @@ func TestTotalSizeOfQueuesIsBounded(t *testing.T) {
 	r.doAndPublish(write(name))
 	each := r.hub.pending.Load()
 	if each < 2000 || each > 3000 {
-		t.Fatalf("a message of a path of 2000 bytes in two queues counts %d, want 2000 to 3000", each)
+		t.Fatalf("a message of a path of 2000 bytes in two queues counts as %d bytes, want 2000 to 3000", each)
 	}
 	r.hub.pending.Add(MaxPendingBytes - 2*each) // Simulate other queues that use the rest.
 	r.doAndPublish(write(name))
@@ -190,7 +190,7 @@ func TestASubscriptionStaysBehindIfTheHubAdvancesDuringTake(t *testing.T) {
 				t.Errorf("Take() returned %d messages up to %d, lost = %t, want 2 up to 2 and no loss", n, upTo, lost)
 			}
 			if !s.behind || !ready(s) {
-				t.Error("the subscription is not both behind and ready, so it would miss the skipped state")
+				t.Errorf("after Take(), behind = %t, want true and Ready() signaled, or the skipped state would be missed", s.behind)
 			}
 			r.doAndPublish(write("/a"))
 			r.want(s, lines(3, 3)...)

@@ -29,7 +29,7 @@ func TestASharedMessageIsEncodedOncePerFormat(t *testing.T) {
 	}
 	c.Encoded(0, encode("alone"))
 	if r.hub.encodings.bytes != 2*encodedBytes+len("zeroone") {
-		t.Errorf("the cache holds %d bytes, want only the two shared encodings", r.hub.encodings.bytes)
+		t.Errorf("the cache holds %d bytes, want %d for the two shared encodings", r.hub.encodings.bytes, 2*encodedBytes+len("zeroone"))
 	}
 	standalone := &Message{Zxid: 3}
 	if string(standalone.Encoded(1, encode("made"))) != "made" {
@@ -82,7 +82,7 @@ func TestTheEncodingCacheIsBounded(t *testing.T) {
 	get(large, maxEncodedEach+1)
 	get(large, maxEncodedEach+1)
 	if calls != 14 || cache.bytes > MaxEncodedBytes || len(cache.queue) != 10 {
-		t.Errorf("%d calls, %d bytes of %d messages kept, want 14 calls and 10 messages within MaxEncodedBytes", calls, cache.bytes, len(cache.queue))
+		t.Errorf("after an oversized message, encoded %d times and cached %d messages in %d bytes, want 14, 10 and at most %d", calls, len(cache.queue), cache.bytes, MaxEncodedBytes)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestConcurrentEncodingOfSharedMessagesIsSafe(t *testing.T) {
 				for i := range all {
 					b := all[i].Encoded(i%2, func() []byte { calls.Add(1); return bytes.Repeat([]byte{byte(i)}, maxEncodedEach-encodedBytes-20) })
 					if b[0] != byte(i) || b[len(b)-1] != byte(i) {
-						t.Errorf("message %d is encoded as %d, want its own number", i, b[0])
+						t.Errorf("the encoding of message %d starts with %d and ends with %d, want its own number", i, b[0], b[len(b)-1])
 					}
 				}
 			}
@@ -141,7 +141,7 @@ func TestMessagePinsNothing(t *testing.T) {
 		for _, m := range buf[:n] {
 			for _, e := range m.Events {
 				if !e.Path.IsRoot() && history[unsafe.StringData(e.Path.String())] {
-					t.Errorf("the path %s shares memory with the event buffer, want a copy", e.Path)
+					t.Errorf("the path %s shares memory with the event buffer (live subscription: %t), want a copy", e.Path, s == live)
 				}
 			}
 		}

@@ -156,7 +156,7 @@ func TestExpiredTokensMakeRoomForNewOnes(t *testing.T) {
 		t.Errorf("a token above the limit got %s, want QuotaExceeded", code)
 	}
 	if r.at(2000); add(MaxAccountTokens) != OK || r.accounts.ByToken(TokenHash{0}) != nil || r.accounts.ByToken(TokenHash{1}) == nil {
-		t.Error("the new token did not replace exactly the expired one")
+		t.Errorf("after a token expired and another was added, the account is %+v, want only the expired token replaced", r.accounts.Get("ann"))
 	}
 }
 

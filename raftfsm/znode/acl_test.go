@@ -200,7 +200,7 @@ func TestReplaysAndACLs(t *testing.T) {
 	}
 	z := r.Zxid()
 	if res := keyed("", "again", set("/a", "x")); res.Code != NoAuth || r.Zxid() != z {
-		t.Errorf("a write without permission = %+v, want NoAuth and no new zxid", res)
+		t.Errorf("a write without permission = %+v at zxid %d, want NoAuth and the unchanged zxid %d", res, r.Zxid(), z)
 	}
 	if res := keyed(who(bob), "again", set("/a", "x")); res.Code != OK || res.Replayed {
 		t.Errorf("the same write with permission = %+v, want it to be applied", res)

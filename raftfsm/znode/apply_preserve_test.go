@@ -27,7 +27,7 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	for _, s := range []*State{null.State(), null.State().Plain()} {
 		empty.Restore(decode(t, encode(t, s)))
 		if !empty.tree.Get(path("/a")).Null() || empty.tree.Get(path("/a/child")).Null() {
-			t.Errorf("a restore from format %d lost the difference", s.Format())
+			t.Errorf("after a restore from format %d, Null() of /a = %t, want true for /a and false for its child", s.Format(), empty.tree.Get(path("/a")).Null())
 		}
 	}
 	checkDamageIsDetected(t, null.encoded())
@@ -51,7 +51,7 @@ func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 			t.Errorf("loading %s with %+v had the effect %d, want %d", op.Path, op.Preserved, got, want)
 		}
 		if decode(t, r.encoded()).Digest() != r.Digest() {
-			t.Error("a snapshot changes the state")
+			t.Errorf("after loading %s with %+v, a decoded snapshot has another digest than the machine", op.Path, op.Preserved)
 		}
 	}
 	load(preserving("/a", Persistent, false, source), LoadedNew)
@@ -71,7 +71,7 @@ func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 	load(preserving("/container", Container, false, source), LoadedNew)
 	load(preserving("/container", Container, true, source), LoadedSame)
 	if due, _ := r.tree.Get(path("/container")).Due(); due != 5000+ContainerGrace || r.stat("/container").Version != 9 {
-		t.Errorf("the container expires at %d and has %+v, want a full grace period and version 9", due, r.stat("/container"))
+		t.Errorf("the container expires at %d and has %+v, want %d (a full grace period) and version 9", due, r.stat("/container"), 5000+ContainerGrace)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestValidateRejectsInvalidNullPreservedAndLiftZxidOps(t *testing.T) {
 		{LiftZxidOp(MaxLiftedZxid + 1)}, {create("/a"), LiftZxidOp(9)},
 	} {
 		if transaction(ops).Validate() == nil {
-			t.Errorf("Validate() accepted the invalid transaction %d", i)
+			t.Errorf("case %d: Validate(%+v) = nil, want an error", i, ops)
 		}
 	}
 }

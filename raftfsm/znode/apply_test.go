@@ -40,7 +40,7 @@ func TestRefusals(t *testing.T) {
 		{"set at another czxid", set("/p", "x", exactly(1, 2)), BadVersion, "/p", "/p"},
 		{"set at another version of the right znode", set("/p", "x", exactly(0, 1)), BadVersion, "/p", "/p"},
 		{"set at none of many tags", set("/p", "x", version(0), version(2), exactly(1, 9)), BadVersion, "/p", "/p"},
-		{"set at version -1 is no wildcard", set("/p", "x", version(-1)), BadVersion, "/p", "/p"},
+		{"set at version -1, which is not a wildcard", set("/p", "x", version(-1)), BadVersion, "/p", "/p"},
 		{"delete of the root", remove("/"), BadArguments, "/", ""},
 		{"delete of the root at another version", remove("/", version(7)), BadArguments, "/", ""},
 		{"delete of a missing znode", remove("/no"), NoNode, "/no", ""},
@@ -62,7 +62,7 @@ func TestRefusals(t *testing.T) {
 			case tt.shows == "" && got.Znode != nil:
 				t.Errorf("the result contains the znode %s, want none", got.Znode.Path())
 			case tt.shows != "" && (got.Znode == nil || got.Znode != r.tree.Get(path(tt.shows))):
-				t.Errorf("the result does not contain the current znode %s", tt.shows)
+				t.Errorf("the result contains the znode %v, want the current znode %s", got.Znode, tt.shows)
 			}
 			if got.Created {
 				t.Error("Created = true, want false")
@@ -93,7 +93,7 @@ func TestOpsSucceedWhenPreconditionsHold(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			got := newSampleRig(t).do(tt.op).Ops[0]
 			if (got.Znode == nil) != (tt.want == "") || got.Znode != nil && got.Znode.Path().String() != tt.want {
-				t.Errorf("the result shows %v, want %s", got.Znode, tt.want)
+				t.Errorf("the result contains the znode %v, want the path %q (no znode if empty)", got.Znode, tt.want)
 			}
 			if got.Created {
 				t.Error("Created = true, want false")
@@ -123,7 +123,7 @@ func TestDeleteReturnsTheDeletedZnode(t *testing.T) {
 	r := newSampleRig(t)
 	n := r.do(remove("/q")).Ops[0].Znode
 	if n == nil || n.Data() != "leaf" || r.has("/q") {
-		t.Errorf("the delete returned %v, want /q with its data, removed from the tree", n)
+		t.Errorf("the delete returned %v and /q exists = %t, want /q with its data and false", n, r.has("/q"))
 	}
 }
 
@@ -150,7 +150,7 @@ func TestACreateCopiesThePathAndDataOfItsOp(t *testing.T) {
 		t.Errorf("data of %d and %d bytes, %d together, want DefaultDataBytes, 0 and DefaultDataBytes", len(a.Data()), len(b.Data()), r.tree.Bytes())
 	}
 	if a.Stat().DataLength != DefaultDataBytes || a.Path().String() != "/a" || a.Name() != "a" {
-		t.Errorf("path %s, stat %+v, want /a with DefaultDataBytes of data", a.Path(), a.Stat())
+		t.Errorf("the znode has the path %s, the name %q and %d bytes of data, want /a, \"a\" and %d", a.Path(), a.Name(), a.Stat().DataLength, DefaultDataBytes)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestQueueOpCreatesOneEntryPerSessionAndPrefix(t *testing.T) {
 	}
 	z := r.Zxid()
 	if again := r.doInSession("ann", queueAt("/locks/a/x-", "1")).Ops[0]; again.Created || again.Znode != first.Znode || r.Zxid() != z {
-		t.Errorf("the repeated op returned %+v at zxid %d, want the first entry and no change", again, r.Zxid())
+		t.Errorf("the repeated op returned %+v at zxid %d, want the first entry and the unchanged zxid %d", again, r.Zxid(), z)
 	}
 	if changed := r.doInSession("ann", queueAt("/locks/a/x-", "2")).Ops[0]; changed.Created || changed.Where() != first.Where() || changed.Data() != "2" {
 		t.Errorf("the op with other data returned %+v, want the first entry with the new data", changed)
@@ -186,7 +186,7 @@ func TestQueueOpCreatesOneEntryPerSessionAndPrefix(t *testing.T) {
 	}
 	r.doInSession("ann", remove("/locks/a/x-0000000000"))
 	if next := r.doInSession("ann", queueAt("/locks/a/x-", "1")).Ops[0]; !next.Created || next.Where().String() != "/locks/a/x-0000000004" {
-		t.Errorf("the next entry is %s, want a new x-0000000004", next.Where())
+		t.Errorf("the next entry is %s with Created = %t, want x-0000000004 and true", next.Where(), next.Created)
 	}
 	old := newRig(t)
 	old.open("ann")

@@ -26,7 +26,7 @@ func BenchmarkFanOut(b *testing.B) {
 		b.StartTimer()
 		mustApply(b, r.Machine, transaction([]Op{set("/", "x")}))
 		if n := len(r.record.Told); n != sessions || r.sessions.NumWatches() != 0 {
-			b.Fatalf("%d sessions were notified, want all of them and no remaining watch", n)
+			b.Fatalf("%d sessions were notified and %d watches remain, want %d and 0", n, r.sessions.NumWatches(), sessions)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/sessions, "ns/watch")

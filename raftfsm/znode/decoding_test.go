@@ -127,14 +127,14 @@ func TestTheDecoderValidatesTrees(t *testing.T) {
 		{"a number of eleven bytes", false, crafted(9, 1, append(raw{flagSameDir, 0, 0, 0}, bytes.Repeat([]byte{0x80}, 10)...), raw{0})},
 		{"a count of eleven bytes", false, sealed(append(append([]byte(stateMagic), 1, sectionMeta, 0, 0),
 			bytes.Repeat([]byte{0xff}, 11)...))},
-		{"bytes by hand", true, sealed([]byte(stateMagic + "\x01\x01\x00\x00\x01\x02\x01\x00\x00\x00\x00\x00"))},
+		{"a state written as literal bytes", true, sealed([]byte(stateMagic + "\x01\x01\x00\x00\x01\x02\x01\x00\x00\x00\x00\x00"))},
 		{"another version", false, sealed([]byte(stateMagic + "\x00\x01\x00\x00\x01\x02\x01\x00\x00\x00\x00\x00"))},
 		{"another magic", false, sealed([]byte("halt" + stateMagic[4:] + "\x01\x01\x00\x00\x01\x02\x01\x00\x00\x00\x00\x00"))},
 		{"sections the other way round", false, sealed([]byte(stateMagic + "\x01\x02\x01\x00\x00\x01\x01\x00\x00\x00\x00\x00"))},
 		{"nothing between head and end", false, sealed([]byte(stateMagic + "\x01\x00"))},
 	} {
 		old, zxid := tt.bytes, uint64(9)
-		if tt.name == "bytes by hand" {
+		if tt.name == "a state written as literal bytes" {
 			zxid = 0
 		}
 		versionTwo := inVersionTwo(old, zxid)

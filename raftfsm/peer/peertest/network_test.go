@@ -199,12 +199,12 @@ func TestAKilledHostResetsConnectionsAndRefusesDials(t *testing.T) {
 		}
 		ln, err := n.Listen("b:1")
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("Listen() on the port of the killed host = %v, want nil", err)
 		}
 		defer ln.Close()
 		c, err := n.Dialer("a")(t.Context(), "tcp", "b:1")
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("dialing the restarted host = %v, want a connection", err)
 		}
 		c.Close()
 	})
