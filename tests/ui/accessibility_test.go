@@ -61,7 +61,7 @@ func TestTheUIWorksWithOnlyAKeyboard(t *testing.T) {
 	p.Press("Control+k")
 	p.Focused("combobox", "Path")
 	p.Press("Escape")
-	p.Gone("dialog", "Go to a path")
+	p.Gone("dialog", "Go to a path, or search")
 	p.Press("Tab") // Leave the tree, where letters would search for a name.
 	p.Press("g", "s")
 	p.Until("g, s leads to the sessions", `location.hash.startsWith("#/sessions")`)

@@ -86,7 +86,7 @@ func TestTheUIStartsWithInvalidStoredSettings(t *testing.T) {
 		p.Press("Control+k")
 		p.Find("dialog", "Go to a path")
 		p.Press("Escape")
-		p.Gone("dialog", "Go to a path")
+		p.Gone("dialog", "Go to a path, or search")
 		checkNothingExecuted(p)
 	}
 }

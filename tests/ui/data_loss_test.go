@@ -165,7 +165,7 @@ func TestThePagesSessionIsKilled(t *testing.T) {
 	if err := m.Client().KillSession(t.Context(), owner); err != nil {
 		t.Fatal(err)
 	}
-	p.Gone("treeitem", "one")
+	awaitNoneWithPrefix(p, "treeitem", "one")
 	ephemeral("two")
 	p.See("This page's session " + owner + " has ended")
 }

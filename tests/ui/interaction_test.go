@@ -164,7 +164,7 @@ func TestTheFirstStepsOnAPhone(t *testing.T) {
 }
 
 // An ephemeral can be created for another program's session by its ID. The dialog rejects an ID of the wrong length,
-// and does not display the ID in its text.
+// and does not display the ID in its text or its curl command.
 func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -180,6 +180,8 @@ func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	d.Click("button", "Create")
 	d.See("A session ID has 32 characters.")
 	d.Fill("Session ID", string(s.ID))
+	openCurl(p)
+	d.See("Holt-Session")
 	d.NotSee(string(s.ID)) // The ID is a secret.
 	d.Click("button", "Create")
 	p.See("/also-up created.")

@@ -48,7 +48,7 @@ func TestPageMemoryStaysBounded(t *testing.T) {
 		p.Press("Control+k")
 		p.Find("dialog", "Go to a path")
 		p.Press("Escape")
-		p.Gone("dialog", "Go to a path")
+		p.Gone("dialog", "Go to a path, or search")
 	}
 	rounds := float64(countFromEnv(t, "HOLT_TEST_ROUNDS", 6))
 	for range 2 {

@@ -47,6 +47,25 @@ func awaitRowLabel(p *Page, label string) {
 	})
 }
 
+// awaitNoneWithPrefix waits until no element with the role has a name that begins with prefix. Page.Gone needs the
+// whole name, which for a tree row includes its number of children, its mode and its change label.
+func awaitNoneWithPrefix(p *Page, role, prefix string) {
+	p.t.Helper()
+	p.until(fmt.Sprintf("no %s has a name that begins with %q", role, prefix), func() (bool, string) {
+		root, err := p.root()
+		if err != nil {
+			return false, err.Error()
+		}
+		all, err := p.withRole(root, role)
+		for _, e := range all {
+			if strings.HasPrefix(e.name, prefix) {
+				return false, fmt.Sprintf("one is named %q", e.name)
+			}
+		}
+		return err == nil, text(err)
+	})
+}
+
 // awaitRows waits until the tree has the given rows.
 func awaitRows(p *Page, want ...string) {
 	p.t.Helper()
@@ -208,7 +227,7 @@ func TestTheSearchCompletesPathsAndFindsText(t *testing.T) {
 	box.Gone("option", "bundle")
 	p.Press("ArrowDown", "Enter")
 	p.See("The cluster is moved on Friday at noon.")
-	p.Gone("dialog", "Go to a path")
+	p.Gone("dialog", "Go to a path, or search")
 	p.Find("treeitem", "motd")
 
 	p.Press("Control+k")
@@ -226,7 +245,7 @@ func TestTheSearchCompletesPathsAndFindsText(t *testing.T) {
 	box.See("1 znode found.")
 	p.AxeInBoth("the matches")
 	p.Press("Escape")
-	p.Gone("dialog", "Go to a path")
+	p.Gone("dialog", "Go to a path, or search")
 	p.Click("treeitem", "config")
 	p.Press("/")
 	p.Value("Search below", "/app/config")
@@ -258,9 +277,14 @@ func TestTheFirstRun(t *testing.T) {
 	p.Find("treeitem", "hello-alive ephemeral")
 	p.Within("region", "First steps").Click("button", "Delete")
 	p.See("That is all.")
+	awaitNoneWithPrefix(p, "treeitem", "hello ●") // The row may still have its change label.
 	p.Gone("treeitem", "hello")
 	p.Reload()
-	p.NotSee("hello-alive") // The reload has closed the page's session.
+	harness.EventuallyObserved(t, Patience, "a read of the closed session's /hello-alive returns 404", func() (any, bool) {
+		status := m.Status("/v1/znodes/hello-alive")
+		return status, status == 404
+	})
+	p.NotSee("hello-alive")
 }
 
 // A directory of 100,000 children opens in at most twice the script time of one with ten, and renders at most 80 rows.
