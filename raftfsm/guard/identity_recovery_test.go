@@ -12,7 +12,9 @@ import (
 func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
 	dir := usedDirectory(t)
 	store, err := OpenToRecover(dir)
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("OpenToRecover() = %v, want nil", err)
+	}
 	old := store.Identity
 	if err := store.EndRecovery(); err == nil {
 		t.Error("EndRecovery() succeeded without BeginRecovery(), want an error")
@@ -22,8 +24,12 @@ func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
 			t.Errorf("BeginRecovery(%+v) succeeded, want an error for the missing fields", incomplete)
 		}
 	}
-	noError(t, store.BeginRecovery(Recovery{Cluster: "c2", Index: 201, Term: 4}))
-	noError(t, store.BeginRecovery(Recovery{Cluster: "c3", Index: 202, Term: 5}))
+	if err := store.BeginRecovery(Recovery{Cluster: "c2", Index: 201, Term: 4}); err != nil {
+		t.Fatalf("the first BeginRecovery() = %v, want nil", err)
+	}
+	if err := store.BeginRecovery(Recovery{Cluster: "c3", Index: 202, Term: 5}); err != nil {
+		t.Fatalf("the second BeginRecovery() = %v, want nil", err)
+	}
 	noError(t, store.Close())
 
 	for _, want := range []Identity{{}, testIdentity, {Cluster: "c3"}} {
@@ -35,14 +41,20 @@ func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
 	}
 
 	store, err = OpenToRecover(dir)
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("OpenToRecover() during a recovery = %v, want nil", err)
+	}
 	if r := store.Identity.Recovery; r == nil || *r != (Recovery{"c3", 202, 5}) || store.Identity.Cluster != "c1" {
 		t.Errorf("the identity is %+v with the recovery %+v, want cluster c1 and the second recovery", store.Identity, r)
 	}
-	noError(t, store.EndRecovery())
+	if err := store.EndRecovery(); err != nil {
+		t.Fatalf("EndRecovery() = %v, want nil", err)
+	}
 	noError(t, store.Close())
 	store, err = OpenStore(dir, Identity{Name: "a", Cluster: "c3"})
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("OpenStore() with the new cluster ID = %v, want nil", err)
+	}
 	if store.Identity.Store != old.Store || store.Identity.Recovery != nil {
 		t.Errorf("after the recovery, the identity is %+v, want no recovery and the store ID of %+v", store.Identity, old)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,11 +30,15 @@ func directoryWithoutJournal(t *testing.T) string {
 func checkLastIndexAndAppend(t *testing.T, names files, dir string, last uint64) {
 	t.Helper()
 	store, err := openStore(names, dir, testIdentity)
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("openStore() = %v, want a store whose log ends at %d", err, last)
+	}
 	if got, err := store.LastIndex(); err != nil || got != last {
 		t.Errorf("the log ends at %d, %v; want %d", got, err, last)
 	}
-	noError(t, store.StoreLogs(entries(last+1, last+1, 1)))
+	if err := store.StoreLogs(entries(last+1, last+1, 1)); err != nil {
+		t.Fatalf("appending entry %d = %v, want nil", last+1, err)
+	}
 	noError(t, store.Close())
 }
 
@@ -57,7 +62,7 @@ func TestAddingAJournalSurvivesACrashAtAnyStep(t *testing.T) {
 		"before the new identity is durable":   {disk: &volatileFiles{killAtSync: true, syncsBeforeKill: 2}},
 	} {
 		for _, power := range []bool{false, true} {
-			t.Run(name, func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s, power loss: %t", name, power), func(t *testing.T) {
 				dir, disk := directoryWithoutJournal(t), *c.disk
 				if c.left != nil {
 					noError(t, os.WriteFile(filepath.Join(dir, JournalFile), c.left, 0o600))
@@ -109,13 +114,17 @@ func TestCheckFolderDoesNotUpgradeAnOlderDirectory(t *testing.T) {
 	dir := directoryWithoutJournal(t)
 	before, err := os.ReadFile(filepath.Join(dir, IdentityFile))
 	noError(t, err)
-	noError(t, CheckFolder(dir))
+	if err := CheckFolder(dir); err != nil {
+		t.Fatalf("CheckFolder() of a directory without a journal = %v, want nil", err)
+	}
 	after, err := os.ReadFile(filepath.Join(dir, IdentityFile))
 	noError(t, err)
 	if !bytes.Equal(before, after) {
 		t.Errorf("CheckFolder() changed the identity from %s to %s", before, after)
 	}
-	noError(t, CheckFolder(usedDirectory(t)))
+	if err := CheckFolder(usedDirectory(t)); err != nil {
+		t.Fatalf("CheckFolder() of a current directory = %v, want nil", err)
+	}
 	noError(t, os.WriteFile(filepath.Join(dir, BoltFile), nil, 0o600))
 	if err := CheckFolder(dir); reasonOf(t, nil, err) != ReasonAmnesia {
 		t.Errorf("CheckFolder() with an empty raft.db = %v, want ReasonAmnesia", err)

@@ -154,7 +154,7 @@ func receive[R any](v *bareVoter) (*R, raft.RPC) {
 		}
 		return req, rpc
 	case <-time.After(time.Minute):
-		v.t.Fatal("the library sent no request")
+		v.t.Fatalf("the library sent no request within a minute, want a %T", new(R))
 		return nil, raft.RPC{}
 	}
 }

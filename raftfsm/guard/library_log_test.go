@@ -26,11 +26,13 @@ func TestLibrarySkipsTheConsistencyCheckWithoutAPreviousEntry(t *testing.T) {
 			t.Error("an append with the wrong previous term succeeded")
 		}
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
-		if !v.appendEntries(req).Success || v.LastIndex() != 5 || v.CommitIndex() != 4 {
-			t.Errorf("without a previous entry, the log ends at %d and is committed up to %d, want a successful append, 5 and 4", v.LastIndex(), v.CommitIndex())
+		if ok := v.appendEntries(req).Success; !ok || v.LastIndex() != 5 || v.CommitIndex() != 4 {
+			t.Errorf("without a previous entry, Success = %t and the log ends at %d and is committed up to %d, want true, 5 and 4", ok, v.LastIndex(), v.CommitIndex())
 		}
 		var kept raft.Log
-		noError(t, v.store.GetLog(2, &kept))
+		if err := v.store.GetLog(2, &kept); err != nil {
+			t.Fatalf("GetLog(2) = %v, want the earlier entry to be kept", err)
+		}
 	})
 }
 
@@ -241,13 +243,19 @@ func TestLibraryLaysOutSnapshotFilesAsExpected(t *testing.T) {
 		t.Errorf("ID() = %q, want it to start with the term and the index", sink.ID())
 	}
 	_, err = os.Stat(filepath.Join(dir, SnapshotDir, sink.ID()+tmpSuffix, stateFile))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("Stat() of the open snapshot's data = %v, want it in a directory with the temporary suffix", err)
+	}
 	_, err = io.WriteString(sink, "state")
 	noError(t, errors.Join(err, sink.Close()))
 	state, err := os.ReadFile(SnapshotFile(dir, sink.ID()))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("reading the closed snapshot's data = %v, want it at SnapshotFile()", err)
+	}
 	meta, err := os.ReadFile(filepath.Join(dir, SnapshotDir, sink.ID(), "meta.json"))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("reading the closed snapshot's metadata = %v, want it in meta.json", err)
+	}
 	if string(state) != "state" || !bytes.Contains(meta, []byte(`"Configuration":{"Servers":[`)) {
 		t.Errorf("the snapshot has the data %q and the metadata %s, want the data as written and the configuration as JSON", state, meta)
 	}

@@ -31,11 +31,13 @@ func TestASnapshotOlderThanTheNewestIsRefused(t *testing.T) {
 	noError(t, err)
 	for _, s := range []*Snaps{snaps, restarted} {
 		if _, err := create(s, 9); err == nil {
-			t.Error("Create() at index 9 succeeded after a snapshot at 10, want an error")
+			t.Errorf("restarted = %t: Create() at index 9 succeeded after a snapshot at 10, want an error", s == restarted)
 		}
 		for _, index := range []uint64{10, 11} { // The newest may be resent if its response was lost.
 			next, err := create(s, index)
-			noError(t, err)
+			if err != nil {
+				t.Fatalf("restarted = %t: Create() at index %d after a snapshot at 10 = %v, want nil", s == restarted, index, err)
+			}
 			noError(t, next.Cancel())
 		}
 	}

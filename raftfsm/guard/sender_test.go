@@ -29,13 +29,13 @@ func TestVoteBelongsToTheMemberAndNotToItsAddress(t *testing.T) {
 			disk := raft.NewInmemStore()
 			m := newMember(t, "a", nil, memberOptions{guarded: guarded, raw: disk})
 			if !grantsVote(t, m, "b", "host:7") {
-				t.Error("the first candidate was refused")
+				t.Errorf("guarded=%t: the first candidate was denied the vote, want it granted", guarded)
 			}
 			m.stop(t)
 			m = newMember(t, "a", nil, memberOptions{guarded: guarded, raw: disk})
 			defer m.stop(t)
 			if !grantsVote(t, m, "b", "host:7") {
-				t.Error("a repeated request of the same candidate was refused")
+				t.Errorf("guarded=%t: after a restart, the same candidate was denied the vote, want it granted again", guarded)
 			}
 			// Without the guard the library votes twice. If it stops doing so, the guard can be removed.
 			if twice := grantsVote(t, m, "c", "host:7"); twice == guarded {

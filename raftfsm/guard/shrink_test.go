@@ -3,6 +3,7 @@ package guard
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -45,7 +46,9 @@ func wantCompactedContents(t *testing.T, s *Store) {
 	}
 	for i := first; i <= 3000; i++ {
 		var e raft.Log
-		noError(t, s.GetLog(i, &e))
+		if err := s.GetLog(i, &e); err != nil {
+			t.Fatalf("GetLog(%d) = %v, want the stored entry", i, err)
+		}
 		if !bytes.Equal(e.Data, bytes.Repeat([]byte{byte(i)}, 2000)) {
 			t.Fatalf("entry %d differs from the one that was stored", i)
 		}
@@ -67,20 +70,26 @@ func TestShrinkReleasesTheSpaceOfDeletedEntries(t *testing.T) {
 	defer store.Close()
 	before := sizeOf(t, dir)
 	g := guardStores(t, Config{Raw: store})
-	noError(t, g.Shrink())
+	if err := g.Shrink(); err != nil {
+		t.Fatalf("Shrink() = %v, want nil", err)
+	}
 	used, err := highWaterBytes(filepath.Join(dir, BoltFile))
 	noError(t, err)
 	if used > before/20 {
 		t.Errorf("after Shrink(), %d bytes are in use, want at most 5%% of the former %d", used, before)
 	}
 	wantCompactedContents(t, store)
-	noError(t, g.StoreLogs(entries(3001, 3001, 1)))
+	if err := g.StoreLogs(entries(3001, 3001, 1)); err != nil {
+		t.Fatalf("StoreLogs() after Shrink() = %v, want nil", err)
+	}
 	if other, err := OpenStore(dir, testIdentity); reasonOf(t, other, err) != ReasonLocked {
 		t.Errorf("a second OpenStore() after Shrink() = %v, want ReasonLocked", err)
 	}
 	noError(t, store.Close())
 	store, err = OpenStore(dir, testIdentity)
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("reopening the store after Shrink() = %v, want nil", err)
+	}
 	wantCompactedContents(t, store)
 	if last, _ := store.LastIndex(); last != 3001 {
 		t.Errorf("after reopening, the log ends at %d, want 3001", last)
@@ -99,7 +108,7 @@ func TestShrinkSurvivesACrashAtAnyStep(t *testing.T) {
 		"before the rename is durable": {killAtSync: true},
 	} {
 		for _, power := range []bool{false, true} {
-			t.Run(name, func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s, power loss: %t", name, power), func(t *testing.T) {
 				how := *names
 				disk := &volatileFiles{}
 				store, dir := compactedStore(t, disk)
@@ -117,7 +126,9 @@ func TestShrinkSurvivesACrashAtAnyStep(t *testing.T) {
 					disk.losePower(t)
 				}
 				store, err := openStore(disk, dir, testIdentity)
-				noError(t, err)
+				if err != nil {
+					t.Fatalf("openStore() after the interrupted Shrink() = %v, want nil", err)
+				}
 				wantCompactedContents(t, store)
 				noError(t, store.Close())
 				if _, err := os.Stat(filepath.Join(dir, BoltFile+replacementSuffix)); !errors.Is(err, os.ErrNotExist) {
@@ -139,7 +150,9 @@ func TestAnAbortedShrinkLeavesTheLogUsable(t *testing.T) {
 	if err := g.Shrink(); !errors.Is(err, errShrinkAborted) || len(g.fatal) != 0 {
 		t.Errorf("Shrink() = %v with the fatal errors %v, want errShrinkAborted and none", err, g.fatal)
 	}
-	noError(t, g.StoreLogs(entries(3001, 3001, 1)))
+	if err := g.StoreLogs(entries(3001, 3001, 1)); err != nil {
+		t.Fatalf("StoreLogs() after the aborted Shrink() = %v, want nil", err)
+	}
 	wantCompactedContents(t, store)
 }
 
@@ -170,7 +183,8 @@ func TestFailedAndDroppedSnapshotsLeaveNoFiles(t *testing.T) {
 	}
 	noError(t, create(1).Close())
 	noError(t, create(2).Close())
-	for _, end := range []func(*fileSink) error{(*fileSink).Close, (*fileSink).Cancel} {
+	for i, end := range []func(*fileSink) error{(*fileSink).Close, (*fileSink).Cancel} {
+		method := []string{"Close", "Cancel"}[i]
 		s := create(3)
 		open, err := os.OpenFile(filepath.Join(s.path+tmpSuffix, stateFile), os.O_RDWR, 0) // The library leaves the file open.
 		noError(t, err)
@@ -178,15 +192,17 @@ func TestFailedAndDroppedSnapshotsLeaveNoFiles(t *testing.T) {
 		noError(t, err)
 		s.SnapshotSink = fullSink{s.SnapshotSink}
 		if err := end(s); !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("closing or canceling the sink = %v, want ENOSPC", err)
+			t.Errorf("%s() on a full disk = %v, want ENOSPC", method, err)
 		}
 		if info, err := open.Stat(); err != nil || info.Size() != 0 {
-			t.Errorf("Stat() of the partial file = %v, %v, want it truncated to 0 bytes", info, err)
+			t.Errorf("after %s(), Stat() of the partial file = %v, %v, want it truncated to 0 bytes", method, info, err)
 		}
 		noError(t, open.Close())
 		left(2)
 	}
-	noError(t, files.DropOlder())
+	if err := files.DropOlder(); err != nil {
+		t.Fatalf("DropOlder() = %v, want nil", err)
+	}
 	left(1)
 	if list, err := files.List(); err != nil || len(list) != 1 || list[0].Index != 2 {
 		t.Errorf("List() after DropOlder() = %v, %v, want only the snapshot at index 2", list, err)

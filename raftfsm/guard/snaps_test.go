@@ -84,7 +84,9 @@ func TestTheSnapshotBoundaryOfTheLogIsRestoredAtStartup(t *testing.T) {
 	noError(t, raw.StoreLogs(entries(1, 20, 1))) // the process died before it could drop them
 	logs := newLogs(t, raw)
 	_, err = NewSnaps(store, logs)
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("NewSnaps() with a conflicting log = %v, want nil", err)
+	}
 	var e raft.Log
 	if err := logs.GetLog(10, &e); err != nil || e.Term != 2 {
 		t.Errorf("after NewSnaps(), GetLog(10) = term %d, %v; want term 2", e.Term, err)
@@ -109,7 +111,9 @@ func TestReapTmpRemovesOnlyIncompleteSnapshots(t *testing.T) {
 	noError(t, os.WriteFile(filepath.Join(dir, SnapshotDir, "note.tmp"), nil, 0o600)) // Only directories may be removed.
 
 	reaped, err := ReapTmp(filepath.Join(dir, SnapshotDir))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("ReapTmp() = %v, want nil", err)
+	}
 	if want := []string{partial.ID() + tmpSuffix}; !slices.Equal(reaped, want) {
 		t.Errorf("ReapTmp() = %v, want %v", reaped, want)
 	}

@@ -91,7 +91,9 @@ func TestVoteStoredWithItsTerm(t *testing.T) {
 	}
 	for _, step := range steps {
 		raw.transactions = 0
-		noError(t, step.do())
+		if err := step.do(); err != nil {
+			t.Fatalf("%s: storing the vote = %v, want nil", step.name, err)
+		}
 		if raw.transactions != step.transactions {
 			t.Errorf("%s: %d transactions, want %d", step.name, raw.transactions, step.transactions)
 		}
@@ -123,7 +125,9 @@ func TestDataDirectoryStoresATermAndAVoteTogether(t *testing.T) {
 	noError(t, err)
 	s, _ := newStable(t, store)
 	noError(t, s.SetUint64([]byte(keyCurrentTerm), 1))
-	noError(t, s.SetTermAndVote(2, []byte("b")))
+	if err := s.SetTermAndVote(2, []byte("b")); err != nil {
+		t.Fatalf("SetTermAndVote() = %v, want nil", err)
+	}
 	noError(t, store.Close())
 
 	store, err = OpenStore(dir, id)

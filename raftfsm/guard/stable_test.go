@@ -108,11 +108,17 @@ func TestVoteSurvivesRestart(t *testing.T) {
 
 	again, _ := newStable(t, raw)
 	term, err := again.GetUint64([]byte(keyVoteTerm))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("reading the vote's term after a restart = %v, want 7", err)
+	}
 	candidate, err := again.Get([]byte(keyVoteCandidate))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("reading the vote's candidate after a restart = %v, want b", err)
+	}
 	current, err := again.GetUint64([]byte(keyCurrentTerm))
-	noError(t, err)
+	if err != nil {
+		t.Fatalf("reading the current term after a restart = %v, want 8", err)
+	}
 	if term != 7 || string(candidate) != "b" || current != 8 {
 		t.Errorf("after a restart, the vote is in term %d for %q and the current term is %d; want 7, b and 8", term, candidate, current)
 	}

@@ -206,7 +206,9 @@ func TestElectNowDoesNotWaitForTheTimeout(t *testing.T) {
 			}
 			disconnect(old, all)
 			if now {
-				noError(t, rest[0].guard.ElectNow())
+				if err := rest[0].guard.ElectNow(); err != nil {
+					t.Fatalf("ElectNow() = %v, want nil", err)
+				}
 			}
 			led = awaitLeader(soon, rest...) != nil
 			for _, m := range all {
@@ -229,9 +231,13 @@ func TestInjectDeliversInOrderAndFailsWhenFullOrClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, inner := raft.NewInmemTransport("a")
 		g := guardTransport(t, inner)
-		noError(t, g.Inject("first"))
+		if err := g.Inject("first"); err != nil {
+			t.Fatalf("the first Inject() = %v, want nil", err)
+		}
 		synctest.Wait() // The transport's goroutine has taken the first request.
-		noError(t, g.Inject("second"))
+		if err := g.Inject("second"); err != nil {
+			t.Fatalf("the second Inject() = %v, want nil", err)
+		}
 		if err := g.Inject("third"); !errors.Is(err, ErrInjectBusy) {
 			t.Errorf("the third Inject() = %v, want ErrInjectBusy", err)
 		}
@@ -242,7 +248,9 @@ func TestInjectDeliversInOrderAndFailsWhenFullOrClosed(t *testing.T) {
 			}
 			rpc.Respond(nil, nil) // This must not block, although the response is never read.
 		}
-		noError(t, g.Inject("never taken"))
+		if err := g.Inject("never taken"); err != nil {
+			t.Fatalf("Inject() after the waiting requests were taken = %v, want nil", err)
+		}
 		synctest.Wait()
 		noError(t, g.Close())
 		noError(t, g.Close())

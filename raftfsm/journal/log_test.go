@@ -66,7 +66,9 @@ func (d *fixture) config() Config {
 func (d *fixture) open(t *testing.T) *Log {
 	t.Helper()
 	l, err := Open(d.config())
-	must(t, err)
+	if err != nil {
+		t.Fatalf("Open() = %v, want nil", err)
+	}
 	return l
 }
 
@@ -96,7 +98,7 @@ func checkEntries(l raft.LogStore, from, to uint64) error {
 	first, err1 := l.FirstIndex()
 	last, err2 := l.LastIndex()
 	if err := errors.Join(err1, err2); err != nil || first != from || last != to {
-		return fmt.Errorf("entries %d to %d, %v; want %d to %d", first, last, err, from, to)
+		return fmt.Errorf("the log has the entries %d to %d, error %v; want %d to %d", first, last, err, from, to)
 	}
 	for i := from; i <= to; i++ {
 		var e raft.Log
@@ -120,7 +122,9 @@ func TestAnEntryKeepsAllItsFieldsAcrossACrash(t *testing.T) {
 		l = d.open(t)
 		for _, w := range want {
 			var e raft.Log
-			must(t, l.GetLog(w.Index, &e))
+			if err := l.GetLog(w.Index, &e); err != nil {
+				t.Fatalf("GetLog(%d) after the crash = %v, want the stored entry", w.Index, err)
+			}
 			if !e.AppendedAt.Equal(w.AppendedAt) {
 				t.Errorf("after the crash, entry %d has AppendedAt = %v, want %v", w.Index, e.AppendedAt, w.AppendedAt)
 			}
@@ -154,7 +158,9 @@ func TestAFlippedByteNeverShortensTheLog(t *testing.T) {
 				refused++
 				continue
 			}
-			must(t, err)
+			if err != nil {
+				t.Fatalf("Open() after flipping a bit in byte %d = %v, want nil or ErrDamaged", at, err)
+			}
 			if err := checkEntries(l, 1, 5); err != nil {
 				t.Fatalf("after flipping a bit in byte %d: %v", at, err)
 			}
@@ -204,7 +210,11 @@ func TestAppendsContinueWhileOldEntriesAreDeleted(t *testing.T) {
 		l := d.open(t)
 		defer l.Close()
 		must(t, l.StoreLogs(entryRange(1, 10)))
-		d.backingStore.onDelete = func() { must(t, l.StoreLogs(entryRange(11, 12))) }
+		d.backingStore.onDelete = func() {
+			if err := l.StoreLogs(entryRange(11, 12)); err != nil {
+				t.Fatalf("StoreLogs() during a deletion = %v, want nil", err)
+			}
+		}
 		must(t, l.DeleteRange(1, 5))
 		must(t, checkEntries(l, 6, 12))
 	})
@@ -228,7 +238,9 @@ func TestAppendsWithAFullBackingStore(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		d.backingStore.err = nil
-		must(t, l.StoreLogs(entryRange(n+1, n+1)))
+		if err := l.StoreLogs(entryRange(n+1, n+1)); err != nil {
+			t.Fatalf("StoreLogs() once the backing store has free space = %v, want nil", err)
+		}
 		time.Sleep(2 * RetryEvery)
 		must(t, l.Close())
 		l = d.open(t)
@@ -251,7 +263,9 @@ func TestRestartOnAFullDiskKeepsAcknowledgedEntries(t *testing.T) {
 		for last := uint64(9); last < 12; last++ {
 			l = d.open(t)
 			must(t, checkEntries(l, 1, last))
-			must(t, l.StoreLogs(entryRange(last+1, last+1)))
+			if err := l.StoreLogs(entryRange(last+1, last+1)); err != nil {
+				t.Fatalf("appending entry %d after a restart on a full disk = %v, want nil", last+1, err)
+			}
 			kill(l)
 			d.file.LosePower(rand.New(rand.NewPCG(last, 0)))
 		}

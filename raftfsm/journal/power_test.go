@@ -331,7 +331,7 @@ func (s *sim) runSteps() {
 		case s.rng.IntN(30) == 0:
 			close(s.log.ended)
 			if err := s.log.Close(); err != nil {
-				s.fail(err)
+				s.fail(fmt.Errorf("closing the log failed: %w", err))
 			}
 			s.older = nil
 		default:
@@ -399,7 +399,9 @@ func TestStartOnAFullDiskDoesNotRelyOnUnsyncedMarks(t *testing.T) {
 			m.losePower()
 			m.left, m.full = -1, false
 			l, err = m.open()
-			must(t, err)
+			if err != nil {
+				t.Fatalf("seed %d: open() after the power loss = %v, want nil", seed, err)
+			}
 			if last, _ := l.LastIndex(); last < 2 {
 				t.Fatalf("seed %d: after the power loss, the log ends at %d, want at least the acknowledged entry 2", seed, last)
 			}

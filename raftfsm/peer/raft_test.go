@@ -112,7 +112,11 @@ func leader(t *testing.T, nodes ...*node) *node {
 		}
 		time.Sleep(100 * time.Millisecond) // virtual
 	}
-	t.Fatal("no leader was elected within a minute")
+	states := map[string]raft.RaftState{}
+	for _, x := range nodes {
+		states[x.name] = x.raft.State()
+	}
+	t.Fatalf("after a minute, the nodes have the states %v, want a leader", states)
 	return nil
 }
 

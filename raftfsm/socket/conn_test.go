@@ -103,6 +103,7 @@ func TestShortenedDeadlineApplies(t *testing.T) {
 			} else {
 				c.SetReadDeadline(time.Now().Add(brief))
 			}
+			t.Logf("shortening the deadline during the read: %t", duringRead)
 			requireError(t, readByte(c), "read", os.ErrDeadlineExceeded)
 		}
 	})

@@ -2,6 +2,7 @@ package socket_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"syscall"
@@ -86,6 +87,6 @@ func TestPeerClosedDetectsACloseOrResetDespiteUnreadInput(t *testing.T) {
 		}
 		socket.ControlOf(peer).ResetOnClose(reset)
 		peer.Close()
-		waitFor(t, "the close is noticed", control.PeerClosed)
+		waitFor(t, fmt.Sprintf("PeerClosed() is true after a close with reset = %t", reset), control.PeerClosed)
 	}
 }

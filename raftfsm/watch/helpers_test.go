@@ -63,7 +63,9 @@ func (r *rig) publish() znode.Zxid {
 
 func (r *rig) awaitDispatch(z znode.Zxid) {
 	r.Helper()
-	eventually(r, func() bool { return r.hub.upTo() >= z })
+	if !eventually(func() bool { return r.hub.upTo() >= z }) {
+		r.Fatalf("timed out with the hub at zxid %d, want it to dispatch zxid %d", r.hub.upTo(), z)
+	}
 }
 
 func (r *rig) doAndPublish(ops ...znode.Op) znode.Zxid {
@@ -83,7 +85,7 @@ func (r *rig) subscribe(f Filter, after znode.Zxid) *Subscription {
 	r.Helper()
 	s, err := r.hub.Subscribe(f, after)
 	if err != nil {
-		r.Fatal(err)
+		r.Fatalf("Subscribe() with %d paths and session %d after zxid %d = %v, want a subscription", len(f.Paths), f.Session, after, err)
 	}
 	return s
 }
@@ -140,13 +142,13 @@ func text(m *Message) string {
 	return b
 }
 
-func eventually(t testing.TB, ok func() bool) {
-	t.Helper()
+// eventually reports whether ok returns true within 30 seconds.
+func eventually(ok func() bool) bool {
 	for range 1000 {
 		if ok() {
-			return
+			return true
 		}
 		runtime.Gosched()
 	}
-	testutil.Poller{Timeout: 30 * time.Second, Interval: time.Millisecond}.Require(t, "the condition holds", ok)
+	return testutil.Poller{Timeout: 30 * time.Second, Interval: time.Millisecond}.Until(ok)
 }

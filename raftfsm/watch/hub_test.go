@@ -38,8 +38,8 @@ func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 	<-s.Ready()
 	buf := make([]*Message, 1000)
 	n, upTo, _ := s.Take(buf)
-	if n != MaxPending || upTo != buf[n-1].Zxid || !ready(s) {
-		t.Errorf("the first Take() returned %d messages up to %d, want %d up to %d and Ready() signaled again", n, upTo, MaxPending, 1+MaxPending)
+	if woken := ready(s); n != MaxPending || upTo != buf[n-1].Zxid || !woken {
+		t.Errorf("the first Take() returned %d messages up to %d, ready = %t, want %d up to %d and true", n, upTo, woken, MaxPending, 1+MaxPending)
 	}
 	r.want(s, lines(2+MaxPending, 101+MaxPending)...)
 	if s.behind || cap(s.pending) > maxIdleQueue {
@@ -189,8 +189,8 @@ func TestASubscriptionStaysBehindIfTheHubAdvancesDuringTake(t *testing.T) {
 			if n, upTo, lost := s.Take(make([]*Message, 9)); n != 2 || upTo != 2 || lost {
 				t.Errorf("Take() returned %d messages up to %d, lost = %t, want 2 up to 2 and no loss", n, upTo, lost)
 			}
-			if !s.behind || !ready(s) {
-				t.Errorf("after Take(), behind = %t, want true and Ready() signaled, or the skipped state would be missed", s.behind)
+			if woken := ready(s); !s.behind || !woken {
+				t.Errorf("after Take(), behind = %t and ready = %t, want both true, or the skipped state would be missed", s.behind, woken)
 			}
 			r.doAndPublish(write("/a"))
 			r.want(s, lines(3, 3)...)

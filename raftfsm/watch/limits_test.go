@@ -99,8 +99,11 @@ func TestLargeMessagesAreNotAllBuiltAtOnce(t *testing.T) {
 			for i, s := range subs {
 				var buf [4]*Message
 				n, upTo, lost := s.Take(buf[:])
-				if n != 1 || upTo != z || lost || buf[0].Zxid != z || len(buf[0].Events) != tt.events+1 {
-					t.Fatalf("subscription %d received %d messages up to %d, lost = %v, want no loss and one message with %d events at zxid %d", i, n, upTo, lost, tt.events+1, z)
+				if n != 1 || upTo != z || lost {
+					t.Fatalf("subscription %d received %d messages up to %d, lost = %v, want 1 up to %d and no loss", i, n, upTo, lost, z)
+				}
+				if buf[0].Zxid != z || len(buf[0].Events) != tt.events+1 {
+					t.Fatalf("subscription %d received %d events at zxid %d, want %d at %d", i, len(buf[0].Events), buf[0].Zxid, tt.events+1, z)
 				}
 				if p := buf[0].Events[0].Path.String(); p != fmt.Sprintf("/own%d", i) {
 					t.Fatalf("subscription %d received an event for %s, want its own path", i, p)

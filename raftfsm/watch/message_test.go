@@ -32,8 +32,8 @@ func TestASharedMessageIsEncodedOncePerFormat(t *testing.T) {
 		t.Errorf("the cache holds %d bytes, want %d for the two shared encodings", r.hub.encodings.bytes, 2*encodedBytes+len("zeroone"))
 	}
 	standalone := &Message{Zxid: 3}
-	if string(standalone.Encoded(1, encode("made"))) != "made" {
-		t.Error("Encoded() returned the wrong bytes for a message without a hub")
+	if got := standalone.Encoded(1, encode("made")); string(got) != "made" {
+		t.Errorf("Encoded() of a message without a hub = %q, want \"made\"", got)
 	}
 }
 

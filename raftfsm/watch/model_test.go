@@ -142,10 +142,13 @@ func (w *simulation) step() {
 // finish before any subscriber catches up.
 func (w *simulation) stepUntilLive() {
 	before := w.live.Load()
-	eventually(w, func() bool {
+	delivered := eventually(func() bool {
 		w.step()
 		return w.live.Load() > before
 	})
+	if !delivered {
+		w.Fatalf("timed out at zxid %d with the hub at %d, want a subscriber to receive a live message", w.Zxid(), w.hub.upTo())
+	}
 }
 
 func (w *simulation) published(z znode.Zxid, last bool) {
@@ -290,7 +293,11 @@ func (p *delivery) check(records []znode.Record, last znode.Zxid) error {
 	want := naive(records, p.filter, p.after, upTo)
 	for i, m := range p.messages {
 		if i >= len(want) || text(m) != text(want[i]) {
-			return fmt.Errorf("message %d of %d is %s; the model has %d messages and expects %v", i, len(p.messages), text(m), len(want), want[i:min(i+1, len(want))])
+			expected := "no more"
+			if i < len(want) {
+				expected = text(want[i])
+			}
+			return fmt.Errorf("message %d of %d is %s; the model has %d messages and expects %s", i, len(p.messages), text(m), len(want), expected)
 		}
 	}
 	if len(want) > len(p.messages) {

@@ -118,7 +118,10 @@ func TestAccountsMatchANaiveModel(t *testing.T) {
 			}
 		}
 		if !reflect.DeepEqual(actual, model) {
-			t.Fatalf("step %d: the accounts %v differ from the model", step, slices.Sorted(maps.Keys(actual)))
+			for _, user := range users {
+				t.Logf("%s has the account %+v, and %+v in the model", user, actual[user], model[user])
+			}
+			t.Fatalf("step %d: after %+v as %s, the accounts %v differ from the model", step, c, caller, slices.Sorted(maps.Keys(actual)))
 		}
 	}
 }
@@ -155,8 +158,10 @@ func TestExpiredTokensMakeRoomForNewOnes(t *testing.T) {
 	if code := add(MaxAccountTokens); code != QuotaExceeded {
 		t.Errorf("a token above the limit got %s, want QuotaExceeded", code)
 	}
-	if r.at(2000); add(MaxAccountTokens) != OK || r.accounts.ByToken(TokenHash{0}) != nil || r.accounts.ByToken(TokenHash{1}) == nil {
-		t.Errorf("after a token expired and another was added, the account is %+v, want only the expired token replaced", r.accounts.Get("ann"))
+	r.at(2000)
+	code := add(MaxAccountTokens)
+	if expired, valid := r.accounts.ByToken(TokenHash{0}) != nil, r.accounts.ByToken(TokenHash{1}) != nil; code != OK || expired || !valid {
+		t.Errorf("adding a token after one expired = %s, expired token kept = %t, valid token kept = %t, want ok, false and true", code, expired, valid)
 	}
 }
 

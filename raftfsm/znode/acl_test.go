@@ -100,8 +100,9 @@ func TestSessionsAndACLs(t *testing.T) {
 	for _, mode := range []WatchMode{DataWatch, ExistsWatch, ChildrenWatch, PersistentWatch, PersistentRecursive} {
 		r.wantTxnRejected(NoAuth, 0, sessionTxn("ann", AddWatchOp(path("/e"), mode)))
 		txn := sessionTxn("ann", AddWatchOp(path("/e"), mode))
-		if txn.Who = who(bob); r.Apply(txn).Code != OK {
-			t.Errorf("bob has permission but failed to add a watch of mode %s", mode)
+		txn.Who = who(bob)
+		if code := r.Apply(txn).Code; code != OK {
+			t.Errorf("adding a watch of mode %s with read permission = %s, want ok", mode, code)
 		}
 	}
 	if r.do(CloseSessionOp(key("ann"))); r.has("/e") {
@@ -233,8 +234,14 @@ func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 		t.Errorf("the list is in the state %d times, want 1", bytes.Count(b, []byte(long.Encoded())))
 	}
 	again := decode(t, r.encoded())
-	if again.Format() != stateVersion || again.Tree.Get(path("/c")).ACL() != long || again.Digest() != r.Digest() || !bytes.Equal(encode(t, again), r.encoded()) {
-		t.Errorf("the decoded state has the format %d and the digest %v, want %d and %v with the same ACLs and encoding", again.Format(), again.Digest(), stateVersion, r.Digest())
+	if again.Format() != stateVersion || again.Digest() != r.Digest() {
+		t.Errorf("the decoded state has the format %d and the digest %v, want %d and %v", again.Format(), again.Digest(), stateVersion, r.Digest())
+	}
+	if got := again.Tree.Get(path("/c")).ACL(); got != long {
+		t.Errorf("in the decoded state, /c has the ACL %s, want %s", modelACL(got), modelACL(long))
+	}
+	if !bytes.Equal(encode(t, again), r.encoded()) {
+		t.Error("encoding the decoded state produced different bytes")
 	}
 	records, _ := again.History.After(3)
 	for rec := range records {

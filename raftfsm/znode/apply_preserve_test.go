@@ -19,8 +19,11 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	null, empty := newRigWithNewestRules(t), newRigWithNewestRules(t)
 	null.do(withNull(create("/a")))
 	empty.do(create("/a"))
-	if null.Digest() == empty.Digest() || transaction([]Op{withNull(create("/a"))}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
-		t.Errorf("null and empty data have the digests %v and %v, want both the digests and the fingerprints to differ", null.Digest(), empty.Digest())
+	if null.Digest() == empty.Digest() {
+		t.Errorf("null and empty data both have the digest %v, want different ones", null.Digest())
+	}
+	if transaction([]Op{withNull(create("/a"))}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
+		t.Error("creates with null and with empty data have the same fingerprint, want different ones")
 	}
 	null.do(create("/a/child"))
 	null.wantRejected(NoNode, "/missing", set("/a", "x"), check("/missing"))
@@ -32,8 +35,11 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	}
 	checkDamageIsDetected(t, null.encoded())
 
-	if null.do(set("/a", "")).Ops[0].Znode.Null() || null.State().Plain().Format() != formatOutcomes {
+	if null.do(set("/a", "")).Ops[0].Znode.Null() {
 		t.Error("setting empty data left the data null")
+	}
+	if got := null.State().Plain().Format(); got != formatOutcomes {
+		t.Errorf("without null data, a backup has the format %d, want %d", got, formatOutcomes)
 	}
 	if !null.do(withNull(set("/a", ""))).Ops[0].Znode.Null() {
 		t.Error("setting null data left the data empty")

@@ -179,9 +179,9 @@ func TestQueueOpCreatesOneEntryPerSessionAndPrefix(t *testing.T) {
 	if changed := r.doInSession("ann", queueAt("/locks/a/x-", "2")).Ops[0]; changed.Created || changed.Where() != first.Where() || changed.Data() != "2" {
 		t.Errorf("the op with other data returned %+v, want the first entry with the new data", changed)
 	}
-	for _, other := range []*Result{r.doInSession("bob", queueAt("/locks/a/x-", "1")), r.doInSession("ann", queueAt("/locks/a/x-a", "1")), r.doInSession("ann", queueAt("/locks/a/x", "1"))} {
+	for i, other := range []*Result{r.doInSession("bob", queueAt("/locks/a/x-", "1")), r.doInSession("ann", queueAt("/locks/a/x-a", "1")), r.doInSession("ann", queueAt("/locks/a/x", "1"))} {
 		if !other.Ops[0].Created {
-			t.Errorf("the op returned the existing entry %s, want a new one", other.Ops[0].Where())
+			t.Errorf("op %d with another session or prefix returned the existing entry %s, want a new one", i, other.Ops[0].Where())
 		}
 	}
 	r.doInSession("ann", remove("/locks/a/x-0000000000"))
@@ -224,7 +224,10 @@ func TestARunOfSiblingsChangesNoResult(t *testing.T) {
 			applied++
 		}
 	}
-	if applied < 500 || !bytes.Equal(encode(t, together.State()), encode(t, apart.State())) {
-		t.Errorf("%d transactions were applied, want at least 500 and identical encoded states", applied)
+	if applied < 500 {
+		t.Errorf("%d transactions were applied, want at least 500", applied)
+	}
+	if !bytes.Equal(encode(t, together.State()), encode(t, apart.State())) {
+		t.Error("consecutive and separated ops produced different encoded states, want identical ones")
 	}
 }

@@ -159,11 +159,15 @@ func TestPackingChangesNoResult(t *testing.T) {
 			t.Fatalf("%+v: codes %s and %s, digests %s and %s, want the same on both machines", txn.Ops, a.Code, b.Code, r.Digest(), loaded.Digest())
 		}
 	}
-	for _, change := range []func(*Machine){func(*Machine) {}, func(m *Machine) { m.Restore(before) }, func(m *Machine) { m.SetSettings(Settings{}) }} {
+	for i, change := range []func(*Machine){func(*Machine) {}, func(m *Machine) { m.Restore(before) }, func(m *Machine) { m.SetSettings(Settings{}) }} {
 		change(r.Machine)
 		change(loaded)
-		if b := r.encoded(); !bytes.Equal(b, encode(t, loaded.State())) || decode(t, b).Digest() != loaded.Digest() {
-			t.Fatal("the machines have different snapshots, or a snapshot has another digest than its state")
+		after, b := []string{"the transactions", "Restore()", "SetSettings()"}[i], r.encoded()
+		if !bytes.Equal(b, encode(t, loaded.State())) {
+			t.Fatalf("after %s, the machines have different snapshots, want identical ones", after)
+		}
+		if got := decode(t, b).Digest(); got != loaded.Digest() {
+			t.Fatalf("after %s, the decoded snapshot has the digest %s, want %s", after, got, loaded.Digest())
 		}
 	}
 	if !bytes.Equal(encode(t, before), snapshot) {

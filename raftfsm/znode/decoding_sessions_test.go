@@ -193,13 +193,13 @@ func TestTheDecoderValidatesSessions(t *testing.T) {
 		{"notifications not sorted by session", false, one(record(5, 1, set, 3, 0, math.MaxUint64, 0))},
 		{"more notifications than memory holds", false, one(append(append(appendNums(nil, 5, 1), set...), 0xff, 0xff, 0xff, 0xff, 0x0f))},
 	} {
-		for _, b := range [][]byte{tt.in(2), tt.in(3)} {
+		for i, b := range [][]byte{tt.in(2), tt.in(3)} {
 			if !tt.ok {
-				wantCorrupt(t, b, "%s", tt.name)
+				wantCorrupt(t, b, "%s, in version %d", tt.name, i+2)
 			} else if s, err := DecodeState(bytes.NewReader(b)); err != nil {
-				t.Errorf("%s: DecodeState() failed: %v", tt.name, err)
+				t.Errorf("%s, in version %d: DecodeState() = %v, want nil", tt.name, i+2, err)
 			} else if !bytes.Equal(encode(t, s), tt.in(3)) {
-				t.Errorf("%s: encoding the decoded state produced different bytes", tt.name)
+				t.Errorf("%s, in version %d: encoding the decoded state produced different bytes", tt.name, i+2)
 			}
 		}
 	}

@@ -149,11 +149,11 @@ func TestTheDecoderValidatesTrees(t *testing.T) {
 			wantCorrupt(t, versionThree, "%s, in version 3", tt.name)
 			continue
 		}
-		for _, b := range [][]byte{old, versionTwo, versionThree} {
+		for i, b := range [][]byte{old, versionTwo, versionThree} {
 			if s, err := DecodeState(bytes.NewReader(b)); err != nil {
-				t.Errorf("%s: DecodeState() failed: %v", tt.name, err)
+				t.Errorf("%s, in version %d: DecodeState() = %v, want nil", tt.name, i+1, err)
 			} else if !bytes.Equal(encode(t, s), versionThree) {
-				t.Errorf("%s: encoding the decoded state produced different bytes", tt.name)
+				t.Errorf("%s, in version %d: encoding the decoded state produced different bytes", tt.name, i+1)
 			}
 		}
 	}
@@ -220,7 +220,8 @@ func checkEqualAfterMoreWrites(a, b *rig) {
 		}
 	}
 	if a.sessions.Len() != 0 || a.sessions.NumEphemerals() != 0 || a.sessions.NumWatches() != 0 || len(a.usage) != 0 {
-		a.Fatal("sessions, ephemerals, watches or usage counts remain after all sessions ended")
+		a.Fatalf("after all sessions ended, %d sessions, %d ephemerals, %d watches and %d usage counts remain, want none",
+			a.sessions.Len(), a.sessions.NumEphemerals(), a.sessions.NumWatches(), len(a.usage))
 	}
 	if !bytes.Equal(a.encoded(), b.encoded()) {
 		a.Fatal("the reloaded machine diverged from the original")
