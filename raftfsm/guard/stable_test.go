@@ -46,6 +46,8 @@ func staleVote(t *testing.T, guarded bool, writes int) (granted bool) {
 				var err error
 				_, stable, err = NewStores(Config{Raw: &dyingStore{disk, writes}, Stall: &Stall{}, Fatal: func(error) {}})
 				noError(t, err)
+				// The guarded transport adds the ID to a candidate's address. A bare address would match no request.
+				candidate = string(senderIdentity(bareHeader(candidate, candidate)))
 			}
 			if stable.SetUint64([]byte(keyVoteTerm), term) == nil { // as raft's persistVote does it
 				_ = stable.Set([]byte(keyVoteCandidate), []byte(candidate))
