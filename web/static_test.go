@@ -95,7 +95,7 @@ func TestModulesHaveNoImportCycles(t *testing.T) {
 	}
 	cyclic := map[string]string{"a.js": `import { b } from "./view/b.js"`, "view/b.js": `const load = () => import("../a.js")`}
 	if len(importCycle(cyclic)) != 3 {
-		t.Error("a cycle through a dynamic import is not detected")
+		t.Errorf("importCycle() = %q for two modules that import each other, one dynamically, want a cycle of 3 names", importCycle(cyclic))
 	}
 }
 
@@ -229,6 +229,7 @@ func TestTheSourcePatternsMatchTheirExamples(t *testing.T) {
 		}
 	}
 	if address.FindString(`fetch("https://cdn.example/x.js")`) != "https://cdn.example/x.js" || address.MatchString(`"http://" + host`) {
-		t.Error("the address pattern must match a complete URL, and must not match a scheme alone")
+		t.Errorf("the address pattern finds %q in a fetch call and %q in a scheme alone, want the complete URL and nothing",
+			address.FindString(`fetch("https://cdn.example/x.js")`), address.FindString(`"http://" + host`))
 	}
 }

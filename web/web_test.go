@@ -81,7 +81,8 @@ func TestMatchingETagsAndHEADRequestsGetNoBody(t *testing.T) {
 		t.Error("index.html and config.json have the same ETag, want different ones")
 	}
 	if res, body, ok := get(p, "HEAD", "", ""); !ok || body != "" || res.Header.Get("Content-Length") == "0" || res.StatusCode != 200 {
-		t.Errorf("HEAD = %d with body %q and headers %v, want 200 with a length and no body", res.StatusCode, body, res.Header)
+		t.Errorf("Serve() of HEAD = %t with status %d, body %q and headers %v, want true with 200, a length and no body",
+			ok, res.StatusCode, body, res.Header)
 	}
 }
 
@@ -101,13 +102,13 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 		h := w.Header()
 		if (h.Get("Content-Encoding") == "gzip") != wantGzip || h.Get("Vary") != "Accept-Encoding" ||
 			h.Get("Content-Length") != strconv.Itoa(w.Body.Len()) {
-			t.Fatalf("Accept-Encoding %q: headers %v, want gzip=%t, Vary and the body's length", accept, h, wantGzip)
+			t.Fatalf("Accept-Encoding %q: headers %v, want gzip=%t, Vary: Accept-Encoding and Content-Length: %d", accept, h, wantGzip, w.Body.Len())
 		}
 		var body io.Reader = w.Body
 		if wantGzip {
 			var err error
 			if body, err = gzip.NewReader(body); err != nil {
-				t.Fatal(err)
+				t.Fatalf("Accept-Encoding %q: decompressing the body failed: %v, want gzip data", accept, err)
 			}
 		}
 		if got, err := io.ReadAll(body); err != nil || string(got) != source {

@@ -69,7 +69,7 @@ func TestHostileNames(t *testing.T) {
 	c := m.Client()
 	for name := range hostileNames() {
 		if _, err := c.CreateAs(context.Background(), "/h/"+name, []byte("the data of it"), client.Making{Parents: true}); err != nil {
-			t.Fatal(err)
+			t.Fatalf("creating the znode %.60q failed: %v, want its name to be accepted", name, err)
 		}
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/h?open=/h", Options{})

@@ -50,7 +50,7 @@ func checkAppearance(p *Page, view string) {
 	p.Axe(view)
 	wide := Eval[string](p, `[...document.querySelectorAll("html, main, dialog, .znodepane")].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.tagName).join()`)
 	if wide != "" {
-		p.t.Errorf("%s is wider than its window: %s", view, wide)
+		p.t.Errorf("%s is wider than its window: the elements %s scroll sideways, want none", view, wide)
 	}
 }
 

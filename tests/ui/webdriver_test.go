@@ -92,10 +92,10 @@ func startFirefox(t *testing.T) webDriver {
 	m := &marionette{conn: conn, reader: bufio.NewReader(conn)}
 	var greeting object
 	if err := m.read(&greeting); err != nil {
-		t.Fatal(err)
+		t.Fatalf("reading Firefox's greeting failed: %v", err)
 	}
 	if _, err := m.run(driverCommand{name: "NewSession"}, object{}); err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening a WebDriver session in Firefox failed: %v", err)
 	}
 	return m.run
 }
@@ -152,7 +152,7 @@ func startWebKit(t *testing.T) webDriver {
 	})
 	created, err := driverRequest("POST", server+"/session", `{"capabilities":{}}`)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("opening a WebDriver session in WebKit failed: %v", err)
 	}
 	session := fmt.Sprint(server, "/session/", created.(object)["sessionId"])
 	t.Cleanup(func() {

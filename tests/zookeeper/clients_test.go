@@ -64,11 +64,13 @@ func testGoZooKeeper(t *testing.T, c *zktest.Cluster) {
 
 	for i, path := range acknowledged {
 		if exists, _, err := conn.Exists(path); !exists || i > 0 && path <= acknowledged[i-1] {
-			t.Fatalf("the acknowledged znode %s is missing or out of order: %v", path, err)
+			t.Fatalf("Exists(%s) = %t, %v for acknowledged write %d, want true and a name that sorts after the previous one in %q",
+				path, exists, err, i, acknowledged[max(0, i-1):i+1])
 		}
 	}
 	if data, stat, err := conn.Get("/me"); err != nil || data != nil || stat.EphemeralOwner != session || conn.SessionID() != session {
-		t.Fatalf("the ephemeral of session %d has the data %q and %+v (error: %v), want null data and the same session", session, data, stat, err)
+		t.Fatalf("after the failover, Get(/me) in session %d = %#v, %+v, %v, want nil data, and %d as both the session and the owner",
+			conn.SessionID(), data, stat, err, session)
 	}
 	setOverHTTP(t, c, "/me", "from HTTP")
 	select {
@@ -77,7 +79,7 @@ func testGoZooKeeper(t *testing.T, c *zktest.Cluster) {
 			t.Errorf("the watch reported %+v, want a data change", e)
 		}
 	case <-time.After(zktest.Patience):
-		t.Fatal("the watch did not survive the reconnect")
+		t.Fatal("after the reconnect, a write to /me caused no event, want the earlier watch to report it")
 	}
 	conn.Close()
 	awaitDeleted(t, c, "/me")

@@ -127,11 +127,11 @@ func (c *comparison) closeSession(client int) {
 func (c *comparison) compare(client int, unordered bool, exchange func(*target) ([]frame, error)) {
 	wantFrames, err := exchange(c.want)
 	if err != nil {
-		c.t.Fatalf("the exchange with ZooKeeper failed: %v", err)
+		c.t.Fatalf("the exchange of client %d with ZooKeeper failed: %v", client, err)
 	}
 	gotFrames, err := exchange(c.got)
 	if err != nil {
-		c.t.Errorf("the exchange with holt failed: %v", err)
+		c.t.Errorf("the exchange of client %d with holt failed: %v, want it to succeed as with ZooKeeper", client, err)
 	}
 	want, got := c.want.describeAll(client, wantFrames, unordered), c.got.describeAll(client, gotFrames, unordered)
 	for i, line := range want {

@@ -121,6 +121,7 @@ func compareWords(t *testing.T, zooKeeper, member string) {
 	}
 }
 
+// The go-zookeeper library can parse holt's responses to the four-letter words srvr and cons.
 func TestGoZooKeeperParsesSrvrAndCons(t *testing.T) {
 	t.Parallel()
 	addrs := zktest.Start(t, bin, 1, harness.Env{"HOLT_ZOOKEEPER_WORDS": "*"}).Addrs()

@@ -147,7 +147,7 @@ func checkResponses(changes changesByPath, w *worker) error {
 			case res.stat != nil && res.stat.mzxid != last:
 				return fmt.Errorf("%v shows mzxid %d at zxid %d, but the last change was at %d", r, res.stat.mzxid, f.zxid, last)
 			case (r.op == opGetData || r.op == opSetData) && res.code != codeOK && (res.code != codeBadVersion || r.argument == anyVersion):
-				return fmt.Errorf("%v failed with code %d", r, res.code)
+				return fmt.Errorf("%v failed with code %d, want success, or BadVersion for a conditional write", r, res.code)
 			}
 			previous = f.zxid
 		}
@@ -251,7 +251,7 @@ func checkSessions(changes changesByPath, deleted map[string]time.Time, w *worke
 				return fmt.Errorf("session %d got a response at zxid %d, but ended at %d", s.id, f.zxid, life[1])
 			}
 			if at, seen := deleted[s.ephemeral]; seen && !s.closing && at.Sub(x.sent) < w.client.timeout*2/3 {
-				return fmt.Errorf("session %d ended only %v after a request that was answered", s.id, at.Sub(x.sent))
+				return fmt.Errorf("session %d ended only %v after a request that was answered, want at least two thirds of its timeout", s.id, at.Sub(x.sent))
 			}
 		}
 	}

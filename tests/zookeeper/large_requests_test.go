@@ -77,7 +77,7 @@ func compareLargeRequests(c *comparison, limit int) {
 	connect := func(client int) {
 		for _, s := range []*target{c.want, c.got} {
 			if err := s.connect(client); err != nil {
-				c.t.Fatal(err)
+				c.t.Fatalf("connecting client %d to one of %v failed: %v", client, s.addrs, err)
 			}
 		}
 	}
@@ -159,7 +159,7 @@ func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 		}
 		found, _, deleted, err := conn.ExistsW(lock(partitions - 1))
 		if !found || err != nil {
-			t.Fatalf("ExistsW() = %v, %v, want true, nil", found, err)
+			t.Fatalf("ExistsW() of the last lock on %s = %v, %v, want true, nil", addr, found, err)
 		}
 		bystanders.Go(func() {
 			var slowest time.Duration

@@ -45,7 +45,7 @@ func TestImportPreservesWhatClientsSee(t *testing.T) {
 			c := zktest.Start(t, bin, 1, nil)
 			flags = append(flags, "--preserve")
 			if output, ok := runImport(t, c, append(flags, "--dry-run")...); !ok || !strings.Contains(output, "4 created, 0 updated") {
-				t.Errorf("the dry run should succeed and report 4 created znodes, but printed:\n%s", output)
+				t.Errorf("the dry run succeeded: %t, want success and a report of 4 created znodes; it printed:\n%s", ok, output)
 			}
 			if output, ok := runImport(t, c, flags...); !ok {
 				t.Fatalf("the import failed:\n%s", output)
@@ -61,7 +61,7 @@ func TestImportPreservesWhatClientsSee(t *testing.T) {
 	}
 	want, password := viewZnodes(t, source), writeFile(t, t.TempDir(), "password", "secret\n")
 	if output, ok := runImport(t, zktest.Start(t, bin, 1, nil), "--from-zookeeper", server.Addr); ok || !strings.Contains(output, "--zookeeper-user") {
-		t.Errorf("an anonymous import of a protected znode should fail and suggest --zookeeper-user, but printed:\n%s", output)
+		t.Errorf("an anonymous import of a protected znode succeeded: %t, want a failure that suggests --zookeeper-user; it printed:\n%s", ok, output)
 	}
 	compare("live", want, "--from-zookeeper", server.Addr, "--zookeeper-user", "ann", "--zookeeper-password-file", password)
 	compare("transaction log", want, "--from-zookeeper", server.Copy())
@@ -108,7 +108,7 @@ func TestZooKeeperZnodeStaysUsableOverHTTP(t *testing.T) {
 		t.Errorf("Children(/) = %q, %+v, %v, want one child", names, stat, err)
 	}
 	if conn.Delete("/zookeeper/config", -1) == nil {
-		t.Error("a ZooKeeper client deleted /zookeeper/config")
+		t.Error("a ZooKeeper client deleted /zookeeper/config, want an error")
 	}
 	if got, err := c.Client(0).Get(t.Context(), "/zookeeper/config", client.Linearizable); err != nil || string(got.Data) != "ours" {
 		t.Errorf("Get(/zookeeper/config) over HTTP = %+v, %v, want the data written over HTTP", got, err)

@@ -94,7 +94,8 @@ func testPatroni(t *testing.T, c *zktest.Cluster) {
 		insert(primary)
 	})
 	if primary.Log.Has("demot") || replica.Log.Has("promoted self") {
-		t.Fatal("a fault of one member made Patroni demote or replace the primary")
+		t.Fatalf("during the faults of single members, Patroni demoted the primary: %t, promoted the replica: %t, want neither",
+			primary.Log.Has("demot"), replica.Log.Has("promoted self"))
 	}
 
 	primary.Kill()

@@ -107,7 +107,7 @@ func (r *runbook) run(section string, step int) string {
 	cmd.Dir, cmd.Env = r.dir, r.env
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		r.t.Fatalf("%s, step %d: %v\n%s", section, step, err, out)
+		r.t.Fatalf("%s, step %d failed: %v, want it to succeed; it printed:\n%s", section, step, err, out)
 	}
 	r.t.Logf("%s, step %d:\n%s", section, step, out)
 	services := filepath.Join(r.dir, "services")

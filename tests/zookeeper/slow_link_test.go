@@ -122,7 +122,7 @@ func TestASlowHolderIsDisconnectedBeforeItsLockIsReleased(t *testing.T) {
 	select {
 	case <-released:
 	case <-time.After(zktest.Patience):
-		t.Fatal("the lock was never released")
+		t.Fatal("the rival got no event for /lock after the holder's member was isolated, want the lock to be released")
 	}
 	if !holder.disconnected.Load() {
 		t.Error("the lock was released while its holder was still receiving responses")

@@ -43,7 +43,8 @@ func testSolr(t *testing.T, c *zktest.Cluster) {
 	}
 	c.Disrupt(freezeTime, func() { index(first, second) })
 	if first.Log.Has("session", "expired") || second.Log.Has("session", "expired") {
-		t.Fatal("a fault of one member made a Solr session expire")
+		t.Fatalf("during the faults of single members, the session expired on the first Solr node: %t, on the second: %t, want neither",
+			first.Log.Has("session", "expired"), second.Log.Has("session", "expired"))
 	}
 
 	first.Kill()

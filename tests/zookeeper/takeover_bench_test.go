@@ -64,12 +64,12 @@ func awaitWrite(b *testing.B, c *rawClient, addrs []string) {
 		}
 		if _, err := c.pipeline(rawRequest{op: opSetData, path: "/", argument: anyVersion}); err == nil {
 			if session != 0 && c.session != session {
-				b.Error("the client lost its session")
+				b.Errorf("after the pause, the client has session %#x, want its earlier session %#x", c.session, session)
 			}
 			return
 		}
 	}
-	b.Error("no server accepted a write")
+	b.Errorf("none of the servers %v accepted a write within %v", addrs, longestPause)
 }
 
 // millionZnodes returns a snapshot with 1,000 directories of 1,000 znodes. Creating them through a client would take minutes,

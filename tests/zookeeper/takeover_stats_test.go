@@ -138,7 +138,7 @@ func resume(t *testing.T, c *rawClient, addr string) []frame {
 	harness.Eventually(t, zktest.Patience, "a client resumes its session", func() bool { // A server that lags refuses the client.
 		err := c.connect(addr)
 		if errors.Is(err, errSessionExpired) || errors.Is(err, errProtocol) {
-			t.Fatal(err)
+			t.Fatalf("resuming a session on %s failed: %v, want the session to be alive", addr, err)
 		}
 		return err == nil
 	})

@@ -101,7 +101,7 @@ func (x *takeover) childOwners(path string) map[string]int64 {
 	for _, name := range names {
 		_, stat, err := conn.Exists(path + "/" + name)
 		if err != nil {
-			x.t.Fatal(err)
+			x.t.Fatalf("Exists(%s/%s) failed: %v", path, name, err)
 		}
 		owners[name] = stat.EphemeralOwner
 	}

@@ -77,7 +77,7 @@ func requireExportMatches(t *testing.T, c *zktest.Cluster, cli *superuserCLI, ve
 		onHolt, holtStat := continueZnode(t, holt, at, want[at].stat.Version)
 		onZooKeeper, stat := continueZnode(t, zooKeeper, at, want[at].stat.Version)
 		if onZooKeeper != onHolt {
-			t.Errorf("writes to %s result in %s on ZooKeeper, and in %s on holt", at, onZooKeeper, onHolt)
+			t.Errorf("writes to %s result in %s on ZooKeeper, and in %s on holt, want the same", at, onZooKeeper, onHolt)
 		}
 		if stat.Pzxid != want[at].stat.Pzxid {
 			created++
@@ -149,7 +149,7 @@ func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
 		"~ / (cversion, pzxid, num_children)", "- /alive", "~ /lock (cversion, pzxid, num_children)", "- /lock/n-0000000000",
 		"~ /names (cversion, pzxid, num_children)", "- /names/😀", "- /names/😀/below", "- /zookeeper", "- /zookeeper/ours")
 	if _, stat, err := conn.Exists("/lock"); err != nil || stat.Cversion != 2 || stat.Pzxid <= int64(c.Zxid()) {
-		t.Errorf("the parent of a dropped ephemeral has %+v (%v), want the stat after a deletion", stat, err)
+		t.Errorf("the parent of a dropped ephemeral has %+v (%v), want cversion 2 and a pzxid above holt's last zxid, as after a deletion", stat, err)
 	}
 	if name, err := conn.Create("/lock/n-", nil, zk.FlagSequence, openACL); name != "/lock/n-0000000001" {
 		t.Errorf("the next lock entry is %q (%v), want number 1", name, err)
