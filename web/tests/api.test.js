@@ -35,17 +35,18 @@ test("a write is retried with the same idempotency key if its response is lost, 
 })
 
 test("a write has an unknown outcome unless a response proves that no attempt was applied", async (t) => {
-  for (const [code, ...responses] of [
+  for (const [i, [code, ...responses]] of [
     ["outcome_unknown", proxyPage], ["outcome_unknown", truncatedResponse], ["outcome_unknown", networkError], ["outcome_unknown", networkError, errorResponse("no_leader", 503)],
     ["no_leader", errorResponse("no_leader", 503)], ["bad_version", errorResponse("bad_version", 412)], ["bad_version", networkError, errorResponse("bad_version", 412)],
     ["not_holt", () => new Response("no", { status: 403 })],
     // These errors precede the lookup of the idempotency key, so the earlier attempt may have been applied.
     ...["auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal"].map((c) => ["outcome_unknown", networkError, errorResponse(c, 400)]),
     ["outcome_unknown", networkError, () => new Response("no", { status: 403 })],
-  ]) {
+  ].entries()) {
     server(t, ...responses)
     await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { body: "x" }),
-      (err) => err.code === code || assert.fail(`the write failed with ${err.code}, want ${code}`))
+      (err) => err.code === code || assert.fail(`case ${i}: the write failed with ${err.code}, want ${code}`),
+      `case ${i}: the write succeeded, want ${code}`)
     t.mock.restoreAll()
   }
 })
@@ -65,7 +66,10 @@ test("a response without Holt-Zxid comes from a proxy, so the server counts as u
     server(t, () => new Response("<html>", { status }))
     const api = new Api()
     api.onResult = (p) => statuses.push(p && p.status)
-    await assert.rejects(api.get("/v1/znodes", "/a"), (err) => err.code === code && errorMessage(err).includes(`with status ${status}`))
+    await assert.rejects(api.get("/v1/znodes", "/a"),
+      (err) => err.code === code && errorMessage(err).includes(`with status ${status}`) ||
+        assert.fail(`the read failed with ${err.code}: "${errorMessage(err)}", want ${code} "with status ${status}"`),
+      `the read succeeded after a proxy's response with status ${status}, want ${code}`)
     t.mock.restoreAll()
   }
   assert.deepEqual(statuses, [0, 0, 0]) // Status 0 means that the server did not respond.
@@ -84,7 +88,10 @@ test("a redirected write has an unknown outcome, and the next one is not sent un
   const sent = server(t, redirect, redirect, redirect, success)
   const api = new Api()
   const write = () => api.write("PUT", api.url("/v1/znodes", "/a"))
-  await assert.rejects(write(), (err) => err.code === "outcome_unknown" && errorMessage(err).includes("proxy"))
+  await assert.rejects(write(),
+    (err) => err.code === "outcome_unknown" && errorMessage(err).includes("proxy") ||
+      assert.fail(`the write failed with ${err.code}: "${errorMessage(err)}", want outcome_unknown and "proxy"`),
+    "the redirected write succeeded, want outcome_unknown")
   await assert.rejects(write(), { code: "proxy_login" })
   await write()
   assert.deepEqual(sent.map((request) => request.method), ["PUT", "GET", "GET", "GET", "PUT"])

@@ -97,7 +97,7 @@ test("a change, a create and a delete download about as many bytes beside 900 zn
     s.put("/d/all/k0000000001", "changed")
     s.put("/d/all/added", "new")
     s.remove("/d/all/k0000000002")
-    assert.deepEqual(await s.update(), s.expected())
+    assert.deepEqual(await s.update(), s.expected(), `the rows after three writes beside ${n} znodes`)
     costs.push(s.downloaded.length)
   }
   assert.ok(costs[1] < 1.1 * costs[0], `the downloads have ${costs} bytes, want less than 10% growth`)
@@ -131,7 +131,7 @@ test("after random writes and failures during its reads, one more update makes t
         if (random(3) === 0) write()
         if (random(30) === 0) throw new Error("the connection broke")
       }
-      await s.update().catch((err) => assert.equal(err.code, "unreachable"))
+      await s.update().catch((err) => assert.equal(err.code, "unreachable", `seed ${seed}, round ${round}: ${err}`))
       s.onRequest = () => {}
       assert.deepEqual(await s.update(), s.expected(), `seed ${seed}, round ${round}`)
     }
@@ -143,8 +143,8 @@ test("the download of a large subtree is abandoned at the first line that reveal
     let cancelled = false
     const body = new ReadableStream({ start: (c) => c.enqueue(Buffer.from(JSON.stringify({ path: "/d", stat }) + "\n")), cancel() { cancelled = true } })
     const { app } = page(t, () => new Response(body, { headers: { "Holt-Zxid": "5" } }))
-    assert.equal(await readSmallSubtree(app.api, "/d"), null)
-    assert.ok(cancelled, "the download of the large subtree was not cancelled")
+    assert.equal(await readSmallSubtree(app.api, "/d"), null, `the subtree with ${JSON.stringify(stat)} was read`)
+    assert.ok(cancelled, `the download of the subtree with ${JSON.stringify(stat)} was not cancelled`)
   }
 })
 

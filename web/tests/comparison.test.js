@@ -84,7 +84,11 @@ test("a comparison fails with a specific error for an invalid export file or a m
   for (const [text, want] of [
     ["", /empty/], ["nonsense", /f, line 1: .*Not a line of an export/], [line("/x") + "\n" + line("/y"), /line 3: \/y is not below \/x/], [line("/x") + line("/x/b") + line("/x/a"), /line 3: .*out of order/],
     [line("/x", { data: undefined }), /data is missing/], [line("/x", { mode: "odd" }), /mode "odd"/], [line("/x", { ttl_ms: "0" }), /ttl_ms/], [line("/x") + "z".repeat(41 << 20), /too long/],
-  ]) await assert.rejects(compare(s, "/a", new FileSource(new File([text], "f"))), (err) => want.test(err.detail), String(want))
+  ]) {
+    await assert.rejects(compare(s, "/a", new FileSource(new File([text], "f"))),
+      (err) => want.test(err.detail) || assert.fail(`the comparison failed with "${err.detail ?? err}", want ${want}`),
+      `the comparison accepted an invalid file, want the error ${want}`)
+  }
   await assert.rejects(compare(s, "/a", "/none"), { code: "no_node" })
 })
 
@@ -133,7 +137,8 @@ test("Comparison.lines returns the znodes that were compared, or fails with bad_
   for (const change of [() => s.set("/a/gone/below", { version: 1 }), () => s.set("/a/gone/more"), () => s.znodes.delete("/a/gone/below")]) {
     s.znodes = new Map(compared)
     change()
-    await assert.rejects(c.lines("a", at("/gone"), false, stop), { code: "bad_version" })
+    await assert.rejects(c.lines("a", at("/gone"), false, stop), { code: "bad_version" },
+      `lines() must fail with bad_version after the change ${change}`)
   }
 })
 

@@ -26,7 +26,8 @@ test("quoted text and flags stay text in a POSIX shell", () => {
   globalThis.location = /** @type {any} */ (new URL("http://127.0.0.1:7070/ui/"))
   const texts = [...hostile, "-\t'$(echo run)'%s", "last line\n\n", "\n"]
   for (const shell of ["sh", "bash"]) {
-    assert.deepEqual(words(curl("GET", "/v1/whoami", { flags: texts }), shell).slice(0, -1), texts)
+    assert.deepEqual(words(curl("GET", "/v1/whoami", { flags: texts }), shell).slice(0, -1), texts,
+      `the arguments that ${shell} passes to curl`)
   }
 })
 
@@ -35,8 +36,8 @@ test("a curl command keeps the method, URL, headers and body for any znode name"
   for (const name of hostile.filter(Boolean)) {
     const url = new Api().url("/v1/znodes", "/" + name, { prefix: name })
     const [first, ...rest] = words(curl("PUT", url, { headers: { "If-Match": '"1.2"' }, data: name }))
-    assert.equal(first, "-X")
-    assert.equal(rest[0], "PUT")
+    assert.equal(first, "-X", `the first argument for the name ${JSON.stringify(name)}`)
+    assert.equal(rest[0], "PUT", `the method for the name ${JSON.stringify(name)}`)
     assert.doesNotMatch(rest[1], /[{}[\]]/) // curl would expand these characters into several URLs.
     const sent = new URL(rest[1])
     assert.equal(decodeURIComponent(sent.pathname), "/v1/znodes/" + name)

@@ -275,7 +275,8 @@ test("a delete event that is older than the last read does not remove a recreate
   live.emit(deleted) // It arrives again, as it would for a subscription from an earlier zxid.
   await pass()
   assert.deepEqual([store.directory("/d").status, store.directory("/d").count], ["ready", 1])
-  assert.equal(notifications.includes("status /d") && notifications.filter((x) => x === "status /d").length, 1)
+  assert.equal(notifications.includes("status /d") && notifications.filter((x) => x === "status /d").length, 1,
+    `the notifications are ${JSON.stringify(notifications)}, want "status /d" exactly once`)
   live.emit(tree.remove("/d/new"))
   live.emit(tree.remove("/d"))
   assert.equal(store.directory("/d").status, "gone")

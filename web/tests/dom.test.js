@@ -24,7 +24,8 @@ test("patch does not reuse a control for another action or another row", (t) => 
     patch(body, row("a", "Copy"))
     const button = body.all().at(-1)
     patch(body, next)
-    assert.ok(!button.isConnected, "patch reused the button for another action or row")
+    assert.ok(!button.isConnected,
+      `patch reused the Copy button of row a for ${next.textContent} in row ${next.attributes["data-key"]}`)
   }
 })
 

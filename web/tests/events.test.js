@@ -128,12 +128,13 @@ test("a failed read of the history is reported, and retried if the server was un
       const showsError = () => log.past.some((line) => line.note?.includes("could not be read"))
       log.follow("/app")
       await settle()
-      assert.ok(showsError(), "the failed read of the history is not reported")
+      assert.ok(showsError(), `the read of the history failed with ${code}, but the log shows no error`)
       api.get = async () => ({ changes: paths.map((path) => ({ zxid: 7, time: 1, path, op: "delete" })) })
       clock.pass(60000)
       await settle()
       assert.equal(showsError(), !retries, `a minute after ${code}, the error is shown: ${retries}, want ${!retries}`)
-      assert.deepEqual(log.past.flatMap((line) => line.path || []), retries ? paths : [])
+      assert.deepEqual(log.past.flatMap((line) => line.path || []), retries ? paths : [],
+        `the paths in the log a minute after ${code}, with the history [${paths}]`)
     }
   }
 })

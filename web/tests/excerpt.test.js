@@ -32,8 +32,9 @@ test("an excerpt shows a difference at any offset, and never splits a surrogate 
   for (const filler of ["x", "😀", "-😀"]) {
     for (let offset = 0; offset <= 60; offset++) {
       const shown = bracketed(filler.repeat(offset) + "A" + filler.repeat(60 - offset), filler.repeat(60))
-      assert.match(shown, /\[.*A.*\]/)
-      assert.doesNotMatch(shown, /\p{Cs}/u)
+      assert.match(shown, /\[.*A.*\]/, `the excerpt "${shown}" does not mark the A after ${offset} times "${filler}"`)
+      assert.doesNotMatch(shown, /\p{Cs}/u,
+        `the excerpt for an A after ${offset} times "${filler}" splits a surrogate pair`)
     }
   }
 })
@@ -69,6 +70,7 @@ test("an excerpt keeps a grapheme together, unless it is excessively long", () =
 
 test("an excerpt of any length includes the first difference", () => {
   for (let length = 1; length <= 20; length++) {
-    assert.match(excerpt("id=1000007 on", "id=1000008 on", length, visibleName).changed, /7/)
+    assert.match(excerpt("id=1000007 on", "id=1000008 on", length, visibleName).changed, /7/,
+      `the excerpt of length ${length} lacks the differing digit 7`)
   }
 })

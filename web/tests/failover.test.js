@@ -80,7 +80,8 @@ test("the stream and hidden tabs fail over each time their member stops", async 
   fail("b", "stopped")
   await time.advance(2000)
   assert.deepEqual(summary(), ["a", "a live", "a live"])
-  assert.ok(probes.length > 0 && probes.every((headers) => !headers.Authorization), "no readiness probe was sent, or one included the login")
+  assert.ok(probes.length > 0 && probes.every((headers) => !headers.Authorization),
+    `the readiness probes had the headers ${JSON.stringify(probes)}, want at least one probe and no Authorization`)
 })
 
 test("a missing heartbeat moves a hidden tab away from a frozen member", async (t) => {

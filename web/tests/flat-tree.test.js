@@ -54,9 +54,12 @@ test("FlatTree's rows match a naive model after random expanding and collapsing"
       }
       flat.measure()
       const want = [["/", 1, 1], ...expectedRows(childrenOf, open)]
-      assert.deepEqual(listed(flat), want)
-      for (const [i, [key]] of want.entries()) if (!key.endsWith("//")) assert.equal(flat.find(key), i)
-      assert.equal(flat.find("/none/at/all"), -1)
+      const state = `round ${round}, step ${step}, with ${[...open]} expanded`
+      assert.deepEqual(listed(flat), want, `the rows in ${state}`)
+      for (const [i, [key]] of want.entries()) {
+        if (!key.endsWith("//")) assert.equal(flat.find(key), i, `find("${key}") in ${state}`)
+      }
+      assert.equal(flat.find("/none/at/all"), -1, `find() of a missing path in ${state}`)
     }
   }
 })
@@ -102,7 +105,7 @@ test("finding one row among a million children reads only that row", () => {
 test("at most OPEN_MAX directories are expanded, and collapsing one allows another", () => {
   const store = fakeStore({})
   const flat = new FlatTree(store)
-  for (let i = 1; i < OPEN_MAX; i++) assert.ok(flat.open("/" + i), "a directory within OPEN_MAX could not be expanded")
+  for (let i = 1; i < OPEN_MAX; i++) assert.ok(flat.open("/" + i), `open("/${i}") was refused below OPEN_MAX`)
   assert.ok(!flat.open("/more"), "a directory beyond OPEN_MAX was expanded")
   flat.collapse("/1")
   assert.ok(flat.open("/more"), "collapsing a directory did not allow expanding another")
@@ -119,7 +122,8 @@ test("the selection excludes the root, has at most SELECT_MAX paths, and does no
   for (let i = 0; i < SELECT_MAX + 5; i++) marks.toggle("/" + i)
   assert.equal(marks.list().length, SELECT_MAX)
   marks.toggle("/0")
-  assert.ok(!marks.has("/0") && marks.has("/1"), "toggling /0 must deselect it and keep /1 selected")
+  assert.ok(!marks.has("/0") && marks.has("/1"),
+    `after toggling /0, has("/0") = ${marks.has("/0")} and has("/1") = ${marks.has("/1")}, want false and true`)
   stop()
   const before = notifications
   marks.clear()

@@ -50,7 +50,8 @@ test("the page header's health summary has the worst severity, and mentions each
     ["vvx", "m1", null, "warning", "m3 is unreachable. One more failure will lose quorum."],
     ["vvx", "m1", [full, dead, slow], "critical", "m3 is unreachable. One more failure will lose quorum. The state is full. There is 1 more problem."],
     ["vvv", "", null, "critical", "There is no leader."],
-  ]) assert.deepEqual(assess({ leader, members: members(letters) }, findings), { degraded, severity })
+  ]) assert.deepEqual(assess({ leader, members: members(letters) }, findings), { degraded, severity },
+    `the members ${letters} with the leader "${leader}" and the findings [${findings?.map((f) => f.check) ?? ""}]`)
 })
 
 test("degradation reports that members belong to different clusters, instead of unreachable voters", () => {

@@ -27,7 +27,7 @@ test("jsonErrors rejects the same texts as JSON.parse, and formatting keeps the 
           const found = jsonErrors(text).filter((p) => !p.message.includes("twice"))
           assert.equal(found.length === 0, parses(text), JSON.stringify(text) + JSON.stringify(found))
           if (found.length) bad++
-          else assert.deepEqual(JSON.parse(jsonFormat(text)), JSON.parse(text))
+          else assert.deepEqual(JSON.parse(jsonFormat(text)), JSON.parse(text), `formatting ${JSON.stringify(text)}`)
         }
       }
     }
@@ -40,8 +40,9 @@ test("JSON errors report their line and column", () => {
     ['{\n  "a": 1,\n  b: 2\n}', 3, 3, /key/], ['["a\nb"]', 1, 2, /Unclosed/], ['{"a": "b', 1, 7, /Unclosed/], ["[1,]", 1, 4, /a value/],
     ["[1", 1, 3, /text ends/], ['{"a" 1}', 1, 6, /colon/], ["1 2", 1, 3, /the end of the text/], ['["\\x"]', 1, 2, /escape/], ["", 1, 1, /a value/], ["[01]", 1, 2, /value/], ["[\u00a01]", 1, 2, /value/]])) {
     const [p] = jsonErrors(text)
+    assert.ok(p, `no error was reported for ${JSON.stringify(text)}`)
     assert.deepEqual([p.line, p.column], [line, column], JSON.stringify([text, p]))
-    assert.match(p.message, wantMessage)
+    assert.match(p.message, wantMessage, `the error for ${JSON.stringify(text)} is "${p.message}", want ${wantMessage}`)
   }
 })
 

@@ -35,6 +35,6 @@ test("sum adds up the samples with exactly the given name", () => {
 
 test("a /metrics response without samples counts as an unreachable server, and not as zeros", async () => {
   const app = (text) => ({ api: { url: (path) => path, request: async () => ({ text: async () => text }) } })
-  await assert.rejects(metrics(app("<!doctype html><title>Sign in</title>")), (err) => err.code === "unreachable")
+  await assert.rejects(metrics(app("<!doctype html><title>Sign in</title>")), { code: "unreachable" })
   assert.equal((await metrics(app("holt_zxid 7\n")))[0].value, 7)
 })

@@ -23,7 +23,7 @@ test("removalEffect describes the new quorum, or the reason why a member cannot 
     ["vxx", "", false, /cannot be removed without a leader/],
   ]) {
     const effect = removalEffect({ leader, members: members(letters) }, `m${letters.length}`)
-    assert.equal(effect.possible, possible, letters)
+    assert.equal(effect.possible, possible, `whether the last of the members ${letters} can be removed`)
     assert.match(effect.text, text)
   }
   assert.equal(removalEffect({ leader: "m1", members: members("v") }, "m2").possible, false)

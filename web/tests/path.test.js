@@ -9,7 +9,7 @@ test("pathError rejects invalid paths and accepts similar valid ones", () => {
     ["/a\x7f", "/a~"], ["/\x80", "/\xa0"], ["/\ue000", "/\ud7ff"], ["/\uf8ff", "/\uf900"], ["/\ufff0", "/\uffef"], ["/\ufffd", "/\uffef"], ["/a\uffff", "/a\u{10000}"],
     ["/\ud800", "/😀"], ["/a\udc00b", "/a\ud83d\ude00b"],
   ]) {
-    assert.notEqual(pathError(refused), "", JSON.stringify(refused))
+    assert.notEqual(pathError(refused), "", `pathError accepts ${JSON.stringify(refused)}, want an error`)
     assert.equal(pathError(accepted), "", JSON.stringify(accepted))
     assert.equal(decodeURIComponent(escape(accepted)) || "/", accepted)
   }

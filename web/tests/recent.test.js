@@ -13,7 +13,8 @@ test("recent paths and bookmarks belong to a user, however that user signs in", 
   toggleBookmark(app, "/marked")
   for (const login of [basicAuth("bob", "password"), ""]) {
     app.api.login = login
-    assert.deepEqual([recent(app), bookmarks(app)], [[], []])
+    assert.deepEqual([recent(app), bookmarks(app)], [[], []],
+      `${login ? "bob" : "an anonymous user"} sees the recent paths or bookmarks of ann`)
   }
   app.externalUser = "ann"
   assert.deepEqual([recent(app), bookmarks(app)], [["/seen"], ["/marked"]])

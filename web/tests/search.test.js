@@ -14,7 +14,7 @@ test("linesOf yields complete lines wherever the chunks are split", async () => 
     const body = new ReadableStream({ start(c) { c.enqueue(all.slice(0, cut)), c.enqueue(all.slice(cut)), c.close() } })
     const lines = []
     for await (const l of linesOf(body, new AbortController().signal)) lines.push(l)
-    assert.deepEqual(lines, ['{"path":"/é"}', '{"path":"/b"}'])
+    assert.deepEqual(lines, ['{"path":"/é"}', '{"path":"/b"}'], `the lines of two chunks split at byte ${cut}`)
   }
 })
 

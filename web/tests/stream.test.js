@@ -82,7 +82,7 @@ test("the delay before reconnecting grows with each failure, up to about five se
     while (server.urls.length === n) {
       await server.advance(50)
       ms += 50
-      assert.ok(ms < 7000, "the stream did not reconnect within 7 s")
+      assert.ok(ms < 7000, `the stream did not reconnect within 7 s of failure ${i + 1}`)
     }
     waits.push(ms)
   }

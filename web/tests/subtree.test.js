@@ -12,13 +12,13 @@ test("topmost drops duplicates and the paths below other paths", () => {
     [["/", "/a"], ["/"]],
     [["/a", "/a"], ["/a"]],
     [["/a/b", "/a/c"], ["/a/b", "/a/c"]],
-  ]) assert.deepEqual(topmost(paths), want)
+  ]) assert.deepEqual(topmost(paths), want, `topmost([${paths}])`)
 })
 
 test("commonAncestor returns the deepest path that covers all paths", () => {
   for (const [paths, want] of [
     [["/a/b"], "/a/b"], [["/a/b", "/a/c"], "/a"], [["/a", "/a/c"], "/a"], [["/ab", "/a"], "/"], [["/"], "/"],
-  ]) assert.equal(commonAncestor(paths), want)
+  ]) assert.equal(commonAncestor(paths), want, `commonAncestor([${paths}])`)
 })
 
 test("pathMapper replaces the root of a subtree in its paths", () => {
@@ -32,7 +32,8 @@ test("parseLines splits an export into its subtrees, from NDJSON or a JSON array
   const lines = [line("/a", "1"), line("/a/b", "2", { created: 7 }), line("/a/b/c"), line("/a/d"), line("/x/y")]
   const withStat = lines.map((l) => ({ ...l, stat: { version: 3 } }))
   for (const file of [text(...withStat), text(...withStat).replaceAll("\n", "\r\n\n"), JSON.stringify(withStat), " " + JSON.stringify(withStat, null, 2)]) {
-    assert.deepEqual(parseLines(file), { trees: [lines.slice(0, 4), lines.slice(4)], errors: [] })
+    assert.deepEqual(parseLines(file), { trees: [lines.slice(0, 4), lines.slice(4)], errors: [] },
+      `parseLines(${JSON.stringify(file)})`)
   }
   assert.deepEqual(parseLines(text(line("/"), line("/a"))).trees, [[line("/"), line("/a")]])
   assert.deepEqual(parseLines("\n \n"), { trees: [], errors: [] })
@@ -50,7 +51,7 @@ test("parseLines reports invalid lines with their numbers, up to 100", () => {
     const { errors } = parseLines(text(valid) + bad + "\n" + text(line("/a/z")))
     assert.equal(errors.length, 1, bad)
     assert.equal(errors[0].line, 2, bad)
-    assert.match(errors[0].text, wantMessage)
+    assert.match(errors[0].text, wantMessage, `the error for ${bad} is "${errors[0].text}", want ${wantMessage}`)
   }
   assert.equal(parseLines("x\n".repeat(1000)).errors.length, 100)
   assert.throws(() => parseLines('[{"path":'), SyntaxError)
@@ -115,7 +116,11 @@ test("readTree refuses a subtree above its limits without downloading it", async
   const sent = []
   const app = appOf({ "count /a": { descendants: 2, bytes: 10 }, "/v1/tree/a": text(line("/a"), line("/a/b"), line("/a/c")) }, sent)
   for (const limits of [{ znodes: 2 }, { bytes: 9 }]) {
-    await assert.rejects(readTree(app, "/a", limits), (err) => err.code === "not_here" && err.detail.includes("3 znodes"))
+    const call = `readTree with the limits ${JSON.stringify(limits)}`
+    await assert.rejects(readTree(app, "/a", limits),
+      (err) => err.code === "not_here" && err.detail.includes("3 znodes") ||
+        assert.fail(`${call} failed with ${err.code}: "${err.detail ?? err}", want not_here and "3 znodes"`),
+      `${call} succeeded, want not_here`)
   }
   assert.equal(sent.length, 0, `the number of downloads is ${sent.length}, want 0`)
   const { lines, zxid } = await readTree(app, "/a", { znodes: 3, bytes: 10 })

@@ -40,13 +40,15 @@ test("diff returns a minimal list of changes that turns one text into the other"
   for (let n = 0; n < 3000; n++) {
     const [a, b] = [text(rand, 14), text(rand, 14)]
     const changes = diff(a, b)
-    assert.ok(changes, "diff returned null for texts within its limits")
-    assert.deepEqual(apply(a, b, changes), b)
+    assert.ok(changes, `diff([${a}], [${b}]) returned null, want a list of changes`)
+    assert.deepEqual(apply(a, b, changes), b, `applying diff([${a}], [${b}])`)
     const edits = changes.reduce((sum, c) => sum + c.aEnd - c.a + c.bEnd - c.b, 0)
-    assert.equal(edits, a.length + b.length - 2 * lcsLength(a, b), `${a} to ${b}`)
+    assert.equal(edits, a.length + b.length - 2 * lcsLength(a, b), `the number of edits in diff([${a}], [${b}])`)
     for (let i = 1; i < changes.length; i++) {
-      assert.ok(changes[i].a > changes[i - 1].aEnd && changes[i].b > changes[i - 1].bEnd, "two changes must be separated by an unchanged line")
-      assert.deepEqual(a.slice(changes[i - 1].aEnd, changes[i].a), b.slice(changes[i - 1].bEnd, changes[i].b))
+      assert.ok(changes[i].a > changes[i - 1].aEnd && changes[i].b > changes[i - 1].bEnd,
+        `diff([${a}], [${b}]) = ${JSON.stringify(changes)}, want an unchanged line before change ${i}`)
+      assert.deepEqual(a.slice(changes[i - 1].aEnd, changes[i].a), b.slice(changes[i - 1].bEnd, changes[i].b),
+        `the unchanged lines before change ${i} of diff([${a}], [${b}])`)
     }
   }
 })
@@ -74,8 +76,9 @@ test("edits of lines that are not adjacent merge without conflicts", () => {
       side[i] = both[i] = line
     }
     const hunks = merge3(base, mine, theirs)
-    assert.ok(hunks?.every((c) => c.kind !== "conflict"), "merge3 did not merge separate edits without a conflict")
-    assert.deepEqual(merged(hunks, []), both)
+    assert.ok(hunks?.every((c) => c.kind !== "conflict"),
+      `merging [${mine}] and [${theirs}] gave the hunks ${hunks?.map((c) => c.kind)}, want no conflict`)
+    assert.deepEqual(merged(hunks, []), both, `merging [${mine}] and [${theirs}]`)
   }
 })
 
@@ -85,15 +88,18 @@ test("the hunks of a merge add up to all three texts, and their kinds match thei
   for (let n = 0; n < 3000; n++) {
     const [base, mine, theirs] = [text(rand, 10), text(rand, 10), text(rand, 10)]
     const hunks = merge3(base, mine, theirs)
-    assert.ok(hunks, "merge3 returned null for texts within its limits")
+    const call = `merge3([${base}], [${mine}], [${theirs}])`
+    assert.ok(hunks, `${call} returned null, want hunks`)
     for (const [of, whole] of /** @type {["base" | "mine" | "theirs", string[]][]} */ ([["base", base], ["mine", mine], ["theirs", theirs]])) {
-      assert.deepEqual(hunks.flatMap((c) => c[of]), whole)
+      assert.deepEqual(hunks.flatMap((c) => c[of]), whole, `the "${of}" lines of ${call}`)
     }
     for (const c of hunks) {
-      if (c.kind === "same") assert.ok(String(c.base) === String(c.mine) && String(c.base) === String(c.theirs), "a hunk that is marked as unchanged has different lines")
-      if (c.kind === "mine") assert.deepEqual(c.base, c.theirs)
-      if (c.kind === "theirs") assert.deepEqual(c.base, c.mine)
-      if (c.kind === "both") assert.deepEqual(c.mine, c.theirs)
+      const mismatch = `${call} has the hunk ${JSON.stringify(c)}, whose kind does not match its lines`
+      if (c.kind === "same") assert.ok(String(c.base) === String(c.mine) && String(c.base) === String(c.theirs),
+        mismatch)
+      if (c.kind === "mine") assert.deepEqual(c.base, c.theirs, mismatch)
+      if (c.kind === "theirs") assert.deepEqual(c.base, c.mine, mismatch)
+      if (c.kind === "both") assert.deepEqual(c.mine, c.theirs, mismatch)
       if (c.kind === "conflict") conflicts++
     }
   }
@@ -104,11 +110,12 @@ test("a merge has no conflict if only one side changed, or both made the same ch
   const rand = seededRandom(4)
   for (let n = 0; n < 1000; n++) {
     const [base, other] = [text(rand, 12), text(rand, 12)]
-    assert.deepEqual(merged(merge3(base, base, other) || [], []), other)
-    assert.deepEqual(merged(merge3(base, other, base) || [], []), other)
+    assert.deepEqual(merged(merge3(base, base, other) || [], []), other, `only they changed [${base}] to [${other}]`)
+    assert.deepEqual(merged(merge3(base, other, base) || [], []), other, `only I changed [${base}] to [${other}]`)
     const same = merge3(base, other, other)
-    assert.ok(same?.every((c) => c.kind !== "conflict"), "merge3 did not merge identical changes without a conflict")
-    assert.deepEqual(merged(same, []), other)
+    assert.ok(same?.every((c) => c.kind !== "conflict"),
+      `both changed [${base}] to [${other}], which gave the hunks ${same?.map((c) => c.kind)}, want no conflict`)
+    assert.deepEqual(merged(same, []), other, `both changed [${base}] to [${other}]`)
   }
 })
 

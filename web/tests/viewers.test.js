@@ -32,7 +32,10 @@ test("the JSON, XML and YAML checkers do not take quadratic time on 8 MiB of pat
   /** Returns the CPU time in ms that it takes to check a text and detect its kind. */
   const cpuTime = (text) => {
     const began = process.cpuUsage()
-    for (const kind of ["json", "xml", "yaml"]) assert.ok(Array.isArray(check(kind, text).found), "the checker returned no list of errors")
+    for (const kind of ["json", "xml", "yaml"]) {
+      assert.ok(Array.isArray(check(kind, text).found),
+        `the ${kind} checker returned no list of errors for the text that begins with ${text.slice(0, 20)}`)
+    }
     detect(bytes(text))
     const { user, system } = process.cpuUsage(began)
     return (user + system) / 1000

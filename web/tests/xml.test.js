@@ -19,7 +19,7 @@ test("XML errors report their line and column", () => {
     const [p] = problems(text)
     assert.ok(p, `no error was reported for ${text}`)
     assert.deepEqual([p.line, p.column], [line, column], text + JSON.stringify(p))
-    assert.match(p.message, wantMessage)
+    assert.match(p.message, wantMessage, `the error for ${JSON.stringify(text)} is "${p.message}", want ${wantMessage}`)
   }
 })
 

@@ -61,7 +61,7 @@ test("common YAML mistakes are reported, and a mistake within one line has that 
     assert.equal(yamlErrors(`server:\n  host: a\n  ${line}\n  tls: true\n`)[0]?.line, 3, line)
   }
   for (const text of ["a:\n\tb: 1", "a:\n    b: 1\n  c: 2", "a: 'x\nb: 1", "a: [1, 2\nb: 3", "a: 1\n  b: 2", "{a: 1", "a: &x 1\n---\nb: *x", "[".repeat(5000)]) {
-    assert.notDeepEqual(yamlErrors(text), [], text)
+    assert.notDeepEqual(yamlErrors(text), [], `no error was reported for ${JSON.stringify(text.slice(0, 40))}`)
   }
   assert.deepEqual(yamlErrors("a: 1\nb:2\nc: 3"), [{ line: 2, column: 1, message: "Expected a colon and a space after the key." }])
 })
