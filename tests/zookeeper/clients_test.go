@@ -88,7 +88,9 @@ func testGoZooKeeper(t *testing.T, c *zktest.Cluster) {
 func setOverHTTP(t *testing.T, c *zktest.Cluster, path, data string) {
 	t.Helper()
 	_, err := c.Client(0).Put(t.Context(), path, []byte(data), client.Precondition{})
-	check(t, err)
+	if err != nil {
+		t.Fatalf("writing %s over HTTP failed: %v, want it to succeed", path, err)
+	}
 }
 
 func awaitDeleted(t *testing.T, c *zktest.Cluster, path string) {
@@ -157,7 +159,9 @@ func testSharedLock(t *testing.T, c *zktest.Cluster, program *zktest.Program) {
 	}
 	program.Ask("unlock", "released")
 	program.Await("the HTTP client acquires the lock", func() bool { return len(granted) > 0 })
-	check(t, <-granted)
+	if err := <-granted; err != nil {
+		t.Fatalf("the HTTP client's Lock() = %v after the program released the lock, want success", err)
+	}
 
 	program.Send("lock")
 	awaitTwoEntries()
@@ -165,7 +169,9 @@ func testSharedLock(t *testing.T, c *zktest.Cluster, program *zktest.Program) {
 	if program.Printed("acquired") {
 		t.Fatal("the program acquired the lock while the HTTP client held it")
 	}
-	check(t, held.Unlock(ctx))
+	if err := held.Unlock(ctx); err != nil {
+		t.Fatalf("the HTTP client's Unlock() = %v after the leader restarted, want success", err)
+	}
 	program.Expect("acquired")
 }
 

@@ -88,7 +88,9 @@ func readTruth(t *testing.T, c *zktest.Cluster) *properties.Truth {
 	var records []znode.Record
 	for stream := harness.NewEventStream(bufio.NewReader(res.Body)); ; {
 		message, err := stream.Next()
-		check(t, err)
+		if err != nil {
+			t.Fatalf("reading the event stream failed after %d transactions: %v, want it to reach %s", len(records), err, lastPath)
+		}
 		if message.Event == "reset" {
 			t.Fatal("the test wrote more than a member's event buffer retains")
 		}

@@ -30,7 +30,9 @@ func checkLockList(t *testing.T, c *zktest.Cluster, program *zktest.Program, pat
 	}
 	var got []string
 	for l, err := range c.Client(0).Locks(t.Context(), client.LocksQuery{Path: path}) {
-		check(t, err)
+		if err != nil {
+			t.Fatalf("listing the locks below %s failed: %v, want %q", path, err, want)
+		}
 		got = append(got, fmt.Sprint(l.Path, " ", l.Kind, " ", names(l.Path, l.Holders, true), names(l.Path, l.Waiting, false)))
 	}
 	if !slices.Equal(got, want) {

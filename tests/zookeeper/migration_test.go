@@ -87,7 +87,9 @@ func viewZnodes(t *testing.T, conn *zk.Conn) map[string]znodeView {
 	views := map[string]znodeView{}
 	for _, path := range []string{"/null", "/empty", "/changed", "/private"} {
 		data, s, err := conn.Get(path)
-		check(t, err)
+		if err != nil {
+			t.Fatalf("Get(%s) from %s failed: %v, want the znode to be readable", path, conn.Server(), err)
+		}
 		views[path] = znodeView{data, s.Czxid, preserved{data == nil, s.Version, s.Aversion, s.Ctime, s.Mtime}}
 	}
 	return views

@@ -81,7 +81,9 @@ func testPatroni(t *testing.T, c *zktest.Cluster) {
 	rows := 0
 	insert := func(into patroni) {
 		_, err := into.sql("INSERT INTO numbers DEFAULT VALUES")
-		check(t, err)
+		if err != nil {
+			t.Fatalf("inserting row %d at %s failed: %v, want that server to be a writable primary", rows+1, into.postgres, err)
+		}
 		rows++
 		replica.Await("the replica has every row", func() bool {
 			time.Sleep(retryPause)

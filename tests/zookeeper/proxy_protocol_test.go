@@ -50,7 +50,9 @@ func TestBothPortsSeeTheClientBehindALoadBalancer(t *testing.T) {
 	_, err = conn.Create("/mine", nil, 0, []zk.ACL{{Scheme: "ip", ID: "192.0.2.1", Perms: zk.PermAll}})
 	check(t, err)
 	_, _, err = conn.Get("/mine")
-	check(t, err)
+	if err != nil {
+		t.Fatalf("Get(/mine) = %v, want success, because its ip ACL names the address in the PROXY header", err)
+	}
 	if cons := zktest.Word(zktest.Addr(member), "cons"); !strings.Contains(cons, " /192.0.2.1:50000[1]") || !strings.Contains(cons, ",to=120000,") {
 		t.Errorf("cons responded with:\n%s\nwant the client address 192.0.2.1:50000 and the capped timeout to=120000", cons)
 	}

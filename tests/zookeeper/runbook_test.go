@@ -190,7 +190,9 @@ func TestRunbookRoundTrip(t *testing.T) {
 
 	runRandomSequences(t, c.Addrs(), 1)
 	r.run(wayBackSection, 1)
-	check(t, lock.Unlock())
+	if err := lock.Unlock(); err != nil {
+		t.Fatalf("on holt, releasing the lock that was acquired on ZooKeeper failed: %v, want it to succeed", err)
+	}
 	after := readTree(t, holder)
 	if maps.Equal(after, before) {
 		t.Fatal("the sequences on holt changed nothing")
@@ -229,7 +231,9 @@ func requireSequencesContinue(t *testing.T, conn *zk.Conn, tree map[string]clien
 		if errors.Is(err, zk.ErrNoAuth) {
 			continue
 		}
-		check(t, err)
+		if err != nil {
+			t.Fatalf("creating a sequential child of %s on ZooKeeper failed: %v, want success or NoAuth", at, err)
+		}
 		_, stat, err := conn.Exists(name)
 		check(t, err)
 		if want := fmt.Sprintf("next-%010d", (view.stat.Cversion+view.stat.NumChildren)/2); path.Base(name) != want || uint64(stat.Czxid) <= zxid {

@@ -127,7 +127,8 @@ func askExactly(t *testing.T, p *zktest.Program, command, want string) {
 	p.Send(command)
 	p.Await("the program responds to "+command, func() bool { return p.Printed(">\n") })
 	if !p.Printed("<" + want + ">\n") {
-		t.Fatalf("the result of %q is not %q", command, want)
+		output := p.Log.String()
+		t.Fatalf("after the command %q, the program's output ends with %q, want the result <%s>", command, output[max(0, len(output)-200):], want)
 	}
 	p.Expect(">\n")
 }

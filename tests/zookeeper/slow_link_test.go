@@ -146,7 +146,9 @@ func TestAHandshakeAbandonedAtAPausedMemberDisplacesNoConnection(t *testing.T) {
 		t.Log("the member answered before the signal took effect")
 	}
 	attempt.disconnect()
-	check(t, c.connect(healthy))
+	if err := c.connect(healthy); err != nil {
+		t.Fatalf("resuming the session on the leader while a follower is frozen failed: %v, want it to succeed", err)
+	}
 	paused.Signal(syscall.SIGCONT)
 
 	zktest.AwaitServing(t, paused) // The member accepts the abandoned connection before those of this check.
@@ -154,5 +156,7 @@ func TestAHandshakeAbandonedAtAPausedMemberDisplacesNoConnection(t *testing.T) {
 		return paused.Metric("holt_zookeeper_connections") == 0
 	})
 	_, err := c.pipeline(rawRequest{op: opSetData, path: "/", argument: anyVersion})
-	check(t, err)
+	if err != nil {
+		t.Fatalf("a write on the leader's connection failed after the frozen member continued: %v, want that connection to stay open", err)
+	}
 }

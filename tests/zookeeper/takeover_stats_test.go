@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -67,7 +68,9 @@ func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 
 	for _, c := range clients[1:] {
 		_, err := c.pipeline(rawRequest{op: opCloseSession})
-		check(t, err)
+		if err != nil {
+			t.Fatalf("closing the imported session %#x failed: %v, want it to succeed", c.session, err)
+		}
 		if err := c.connect(servers[0].Addr); !errors.Is(err, errSessionExpired) {
 			t.Errorf("resuming a closed session = %v, want %v", err, errSessionExpired)
 		}
@@ -143,9 +146,13 @@ func resume(t *testing.T, c *rawClient, addr string) []frame {
 		return err == nil
 	})
 	frames, err := c.restoreWatches()
-	check(t, err)
+	if err != nil {
+		t.Fatalf("restoring the watches of session %#x on %s failed: %v, want it to succeed", c.session, addr, err)
+	}
 	_, err = c.pipeline(rawRequest{op: opSync, path: "/"}, rawRequest{op: opExists, path: "/"})
-	check(t, err)
+	if err != nil {
+		t.Fatalf("a sync and a read in the resumed session %#x on %s failed: %v, want them to succeed", c.session, addr, err)
+	}
 	return frames
 }
 
@@ -193,7 +200,9 @@ func createUnusualZnodes(t *testing.T, conn *zk.Conn) {
 func checkUnusualZnodes(t *testing.T, c *client.Client) {
 	for name, want := range map[string]string{"/container": "container 0s", "/container/ttl": "persistent_with_ttl 1h0m0s"} {
 		tree, err := c.Tree(t.Context(), name, client.TreeQuery{WithData: true})
-		check(t, err)
+		if err != nil {
+			t.Fatalf("Tree(%s) failed after the import: %v, want the znode to exist", name, err)
+		}
 		defer tree.Close()
 		line, err := tree.Next()
 		check(t, err)
@@ -205,6 +214,7 @@ func checkUnusualZnodes(t *testing.T, c *client.Client) {
 	}
 	q, err := c.Quota(t.Context(), "/container", client.Linearizable)
 	if err != nil || *q.Count != 5 || q.UsedCount != 2 || q.Hard {
-		t.Errorf("Quota(/container) = %+v, %v, want a soft limit of 5 znodes with 2 used", q, err)
+		got, _ := json.Marshal(q) // Unlike %+v, this shows the limits instead of their addresses.
+		t.Errorf("Quota(/container) = %s, %v, want a soft limit of 5 znodes with 2 used", got, err)
 	}
 }

@@ -168,7 +168,9 @@ func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) {
 	side, random := newTarget(t, []string{addrs[seed%uint64(len(addrs))]}), newGenerator(seed, root)
 	send := func(client int, requests ...rawRequest) {
 		frames, err := side.clients[client].pipeline(requests...)
-		check(t, err)
+		if err != nil {
+			t.Fatalf("in the sequence with seed %d, client %d got %v, want a response to each of %.300s", seed, client, err, fmt.Sprint(requests))
+		}
 		for _, f := range frames {
 			if f.event == 0 {
 				random.learn(f.request, &f.result)
