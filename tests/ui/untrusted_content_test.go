@@ -21,8 +21,10 @@ const attack = `<img src=x onerror="window.attacked=1"><script>window.attacked=1
 // checkNothingExecuted fails the test if any stored content was executed.
 func checkNothingExecuted(p *Page) {
 	p.t.Helper()
-	if Eval[bool](p, `"attacked" in window || !!document.querySelector("img[src], iframe, object, embed, script:not([src]), [onerror], [onload]")`) {
-		p.t.Error("stored content was executed or inserted as markup")
+	found := Eval[string](p, `"attacked" in window ? "window.attacked" :
+		document.querySelector("img[src], iframe, object, embed, script:not([src]), [onerror], [onload]")?.outerHTML ?? ""`)
+	if found != "" {
+		p.t.Errorf("the page has %.200s, want stored content to be neither executed nor inserted as markup", found)
 	}
 }
 
