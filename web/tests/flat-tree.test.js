@@ -32,7 +32,7 @@ const listed = (flat) => Array.from({ length: flat.length }, (_, i) => flat.at(i
 
 test("FlatTree's rows match a naive model after random expanding and collapsing", () => {
   let seed = 7
-  const random = (n) => (seed = (seed * 1103515245 + 12345) & 0x7fffffff) % n
+  const random = (n) => (seed = (seed * 48271) % 2147483647) % n
   for (let round = 0; round < 200; round++) {
     const childrenOf = { "/": Array.from({ length: random(6) }, (_, i) => "n" + i) }
     const all = childrenOf["/"].map((n) => "/" + n)
