@@ -72,7 +72,7 @@ func TestZnodesAreCreated(t *testing.T) {
 	p.Go("about:blank")
 	p.Go(m.URL + "/ui/#/tree/app?open=/app")
 	p.Find("treeitem", "one")
-	awaitNoneWithPrefix(p, "treeitem", "alive")
+	p.Gone("treeitem", "alive")
 }
 
 // The delete dialog names the znode and counts its descendants, and deleting a subtree requires typing its name. The
@@ -102,7 +102,7 @@ func TestZnodesAreDeleted(t *testing.T) {
 	d.Fill("Type config to delete", "config")
 	d.Click("button", "Delete")
 	p.See("/app/config and all descendants deleted.")
-	awaitNoneWithPrefix(p, "treeitem", "config")
+	p.Gone("treeitem", "config")
 	p.Click("button", "Undo…")
 	p.Within("dialog", "Undo a delete").Click("button", "Undo")
 	p.See("8 znodes restored")
@@ -173,7 +173,7 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	d.Click("button", "Move")
 	p.See("/app/config was moved to /app/settings.")
 	p.Find("treeitem", "settings 7 children")
-	awaitNoneWithPrefix(p, "treeitem", "config")
+	p.Gone("treeitem", "config")
 	moreAction(p, "Duplicate")
 	d = p.Within("dialog", "Duplicate a znode")
 	p.Value("New path", "/app/settings-copy")

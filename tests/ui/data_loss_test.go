@@ -165,7 +165,7 @@ func TestThePagesSessionIsKilled(t *testing.T) {
 	if err := m.Client().KillSession(t.Context(), owner); err != nil {
 		t.Fatal(err)
 	}
-	awaitNoneWithPrefix(p, "treeitem", "one")
+	p.Gone("treeitem", "one")
 	ephemeral("two")
 	p.See("This page's session " + owner + " has ended")
 }

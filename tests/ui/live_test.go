@@ -43,7 +43,7 @@ func TestChangesByOtherClientsAreShown(t *testing.T) {
 	if _, err := m.Client().DeleteTree(context.Background(), "/app", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	awaitNoneWithPrefix(ann, "treeitem", "app")
+	ann.Gone("treeitem", "app")
 	ann.See("Its last known value is shown")
 }
 
@@ -307,11 +307,11 @@ func TestThePagesOwnSession(t *testing.T) {
 	p.See("1 ephemeral znode", "/app/me")
 	p.Click("button", "Session s")
 	p.Within("dialog", "Session s").Click("button", "Close the session")
-	awaitNoneWithPrefix(p, "dialog", "Session s")
-	awaitNoneWithPrefix(p, "button", "Session s")
+	p.Gone("dialog", "Session")
+	p.Gone("button", "Session")
 	p.Click("link", "Tree")
 	p.Find("treeitem", "app")
-	awaitNoneWithPrefix(p, "treeitem", "me")
+	p.Gone("treeitem", "me")
 }
 
 // When its member is wiped and restarted, and the open znode is created again, the UI shows the new value and is live

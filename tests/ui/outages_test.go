@@ -113,7 +113,7 @@ func TestALargeDirectoryIsRecreated(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	awaitNoneWithPrefix(p, "treeitem", "big")
+	p.Gone("treeitem", "big")
 	p.See("Its last known value is shown")
 	if err := Children(context.Background(), m.Client(), "/big", 3); err != nil {
 		t.Fatal(err)

@@ -47,25 +47,6 @@ func awaitRowLabel(p *Page, label string) {
 	})
 }
 
-// awaitNoneWithPrefix waits until no element with the role has a name that begins with prefix. Page.Gone needs the
-// whole name, which for a tree row includes its number of children, its mode and its change label.
-func awaitNoneWithPrefix(p *Page, role, prefix string) {
-	p.t.Helper()
-	p.until(fmt.Sprintf("no %s has a name that begins with %q", role, prefix), func() (bool, string) {
-		root, err := p.root()
-		if err != nil {
-			return false, err.Error()
-		}
-		all, err := p.withRole(root, role)
-		for _, e := range all {
-			if strings.HasPrefix(e.name, prefix) {
-				return false, fmt.Sprintf("one is named %q", e.name)
-			}
-		}
-		return err == nil, text(err)
-	})
-}
-
 // awaitRows waits until the tree has the given rows.
 func awaitRows(p *Page, want ...string) {
 	p.t.Helper()
@@ -277,7 +258,6 @@ func TestTheFirstRun(t *testing.T) {
 	p.Find("treeitem", "hello-alive ephemeral")
 	p.Within("region", "First steps").Click("button", "Delete")
 	p.See("That is all.")
-	awaitNoneWithPrefix(p, "treeitem", "hello ●") // The row may still have its change label.
 	p.Gone("treeitem", "hello")
 	p.Reload()
 	harness.EventuallyObserved(t, Patience, "a read of the closed session's /hello-alive returns 404", func() (any, bool) {

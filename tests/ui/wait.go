@@ -54,7 +54,8 @@ func (p *Page) Find(role, name string) {
 	})
 }
 
-// Gone waits until no element has the role and name.
+// Gone waits until no element with the role has a name that begins with the given words. The name of a row or a button often
+// continues with a count, a label or an ellipsis, which the caller can omit, as with Find.
 func (p *Page) Gone(role, name string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("there is no %v", query{role, name}), func() (bool, string) {
@@ -67,8 +68,9 @@ func (p *Page) Gone(role, name string) {
 			return false, err.Error()
 		}
 		for _, e := range all {
-			if e.name == name {
-				return false, "the element still exists"
+			rest, begins := strings.CutPrefix(e.name, name)
+			if begins && (rest == "" || strings.IndexAny(rest, " ,…") == 0) {
+				return false, fmt.Sprintf("one is named %q", e.name)
 			}
 		}
 		return true, ""
