@@ -65,7 +65,7 @@ func TestClientsSurviveTenJWTRotationsAndAFailover(t *testing.T) {
 			program.Expect("connected")
 			program.Ask("check", "owner after")
 			for _, m := range c.Members {
-				if m != connected && m.Sum("holt_http_logins_failed_total") != 0 {
+				if m != connected && m.Sum(`holt_http_logins_failed_total\{.*\}`) != 0 {
 					t.Errorf("after the failover, member %s counted a failed login, want none", m.Name)
 				}
 			}
