@@ -45,6 +45,9 @@ func TestGetWaitOutlastsAFailedSync(t *testing.T) {
 			if exit, _, stderr := holt(t.Context(), "", strings.Fields("get /app/x --wait 5m "+flags)...); exit != want {
 				t.Errorf("get --wait %s: exit status %d with the error %q, want %d", flags, exit, stderr, want)
 			}
+			if sent := syncs.Load(); want == 0 && sent <= refusedSyncs {
+				t.Errorf("get --wait %s succeeded after %d sync requests, want more than the %d that were refused", flags, sent, refusedSyncs)
+			}
 		})
 	}
 }
