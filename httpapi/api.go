@@ -244,8 +244,8 @@ type Cluster interface {
 	AddMember(ctx context.Context, m command.MemberSpec) error
 	// RemoveMember removes the named member.
 	RemoveMember(ctx context.Context, name string) error
-	// Transfer transfers leadership to a voter, or to the most up-to-date voter if to is "". It returns once that
-	// member is the leader.
+	// Transfer transfers leadership to a voter, or to the most up-to-date voter if to is "". It returns once the
+	// old leader has stepped down. Another voter can win the election that follows.
 	Transfer(ctx context.Context, to string) error
 	// Upgrade raises the cluster to the newest version, unless it is already there.
 	Upgrade(ctx context.Context) error

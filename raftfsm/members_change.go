@@ -79,7 +79,7 @@ func (n *Node) RemoveMember(ctx context.Context, name string) error {
 }
 
 // Transfer transfers leadership to the named voter, or to the most up-to-date voter if to is empty, and returns once
-// that voter is the leader. It can be called on any member.
+// the old leader has stepped down. Another voter can win the election that follows. It can be called on any member.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	return n.change(ctx, change{changeTransfer, command.MemberSpec{Name: to}})
 }
