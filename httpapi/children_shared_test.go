@@ -314,7 +314,8 @@ func TestListingsAndPollsReturnTheSamePageAtEverySize(t *testing.T) {
 					for _, user := range []string{"ann", "bob"} {
 						streamed := r.list(user, query, `"c01.1"`)
 						if got := r.list(user, query+wait, ""); got.Code != http.StatusOK || got.String() != streamed.String() {
-							t.Errorf("with values of %d bytes, %s of %q by %s got %.100v, want %.100v", len(data), kind, query, user, got, streamed)
+							t.Errorf("with values of %d bytes, %s of %q by %s differs from the streamed page: got %d bytes (%.100v), want %d bytes (%.100v)",
+								len(data), kind, query, user, got.Body.Len(), got, streamed.Body.Len(), streamed)
 						}
 					}
 				}

@@ -65,7 +65,7 @@ func TestAddWaitsForTheMember(t *testing.T) {
 		s.Node.Fail(f)
 	})
 	if exit, out, err := holt(t.Context(), "", "cluster", "add", "n2", "n2:7071", "http://n2:7070", "--wait"); exit != 0 || polls != 3 || out != "n2 is a voting member\n" {
-		t.Errorf("exit status %d after %d polls, stdout %q, stderr %q; want 0 and a voting member after 3 polls", exit, polls, out, err)
+		t.Errorf("cluster add --wait: exit status %d after %d polls, stdout %q, stderr %q; want 0 and a voting member after 3 polls", exit, polls, out, err)
 	}
 }
 

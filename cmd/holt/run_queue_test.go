@@ -139,7 +139,7 @@ func TestWatchSignalsAService(t *testing.T) {
 	p.Await(`(\(begun\))`)
 	put(s, "/app", "two")
 	if code, _ := p.Exit(); code != 7 || !strings.Contains(p.Output(), "told\n") {
-		t.Errorf("exit status %d, output %q; want 7 and the output of the signal handler", code, p.Output())
+		t.Errorf("after a write, watch --signal exited with status %d and the output %q, want 7 and the output of the signal handler", code, p.Output())
 	}
 	runCommandCases(t, []commandCase{
 		{args: "watch /app --restart", exit: cli.ExitUsage, err: "require --exec"},

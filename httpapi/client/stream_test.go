@@ -224,7 +224,7 @@ func TestWatchNoticesAMemberThatHangs(t *testing.T) {
 		}
 		began := time.Now()
 		if got, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 1); err != nil || got[0] != "open@3" {
-			t.Errorf("received %q, %v, want open@3", got, err)
+			t.Errorf("with a silent first member, the watch received %q, %v, want open@3", got, err)
 		}
 		if took := time.Since(began); took != 5*time.Second {
 			t.Errorf("the watch opened after %v, want 5s", took)

@@ -16,8 +16,8 @@ import (
 // also counts the recreated children.
 var unrestoredFields = regexp.MustCompile(`"stat":\{[^}]*\}|"created":\d+`)
 
-// After one user deletes a subtree, the UI shows another user who deleted it. That user previews a restore in the
-// parent's History tab, and restores the subtree with its data and ACLs.
+// After one user deletes a subtree, a second user sees in the UI who deleted it. The second user previews a restore in
+// the parent's History tab, and restores the subtree with its data and ACLs.
 func TestRestoreADeletedSubtree(t *testing.T) {
 	t.Parallel()
 	znodes, transactions := 50, "This is one atomic transaction."

@@ -158,8 +158,8 @@ func TestBadSASLRequestsCloseTheConnection(t *testing.T) {
 }
 
 // After too many failures, the server disconnects SASL logins for that user from that address, even with the right
-// password, until a pause has passed. It also limits an address that tries many names, and a user who is guessed from
-// many addresses. One user's failures do not block other users at that address, or that user elsewhere.
+// password, until a pause has passed. It also limits an address that tries many names, and a user whose password is
+// guessed from many addresses. One user's failures do not block other users at that address, or that user elsewhere.
 func TestFailedSASLLoginsAreRateLimited(t *testing.T) {
 	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		// try returns the result of a login. A rate-limited client is disconnected without one.
