@@ -237,6 +237,7 @@ class Outcomes(Case):
         while the member refuses it, and returns the original result once the member responds, even after the session is
         closed.
         """
+
         def respond(*request):
             if state == "down":
                 return 503, {"Holt-Zxid": "1"}, b'{"code":"no_leader"}'
@@ -519,8 +520,9 @@ class Closing(Case):
 
     def run_program(self, source, endpoint=ENDPOINT):
         start = f"import asyncio, holt\nclient = holt.Client({endpoint!r}, session_timeout={LONG_SESSION})\n"
+        command = [sys.executable, "-c", f"{start}path = {self.path!r}\n{source}"]
         try:
-            program = subprocess.run([sys.executable, "-c", f"{start}path = {self.path!r}\n{source}"], timeout=120)
+            program = subprocess.run(command, check=False, timeout=120)
         except subprocess.TimeoutExpired:
             self.fail("the program was still running after 120 s, want it to exit")
         self.assertEqual(program.returncode, 0, "the program must exit with status 0")
@@ -633,6 +635,7 @@ class Forks(Case):
         """A forked child sees its parent's lock as lost and can take locks of its own. Releasing the inherited lock and
         registration, and closing the client, leave both in place for the parent.
         """
+
         def work():
             self.assertEqual((lock.lost.is_set(), lock.held), (True, False))
             self.client.lock(self.path + "-child").release()

@@ -170,6 +170,7 @@ class Queues(Case):
         """Waiting take_async() and wait_for_async() calls do not occupy the only thread of asyncio's default executor.
         Cancelling a task during its job returns the item to the queue.
         """
+
         async def work():
             async with self.client.take_async(self.path) as job:
                 job.on_finish.create(f"{self.path}/{job.text}")
