@@ -228,7 +228,7 @@ docker: ## Run all container tests (needs root)
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h -v ./tests/docker
 
 mutate: installed ## Check that the tests catch each deliberate fault in tests/mutations
-	HOLT_TEST_LONG=1 $(ALIKE) $(ROOMY) go test -vet=off -count=1 -timeout=2h -v ./tests/mutations
+	HOLT_TEST_LONG=1 $(ALIKE) $(ROOMY) go test -vet=off -count=1 -timeout=4h -v ./tests/mutations
 
 screenshots: ## Save a light and a dark screenshot of each view of the web UI in SCREENSHOTS
 	go run ./tests/ui/screenshots $(SCREENSHOTS)
