@@ -322,7 +322,8 @@ func TestPathEncodingsAndProxyHeadersDoNotBypassACLs(t *testing.T) {
 				t.Fatalf("GET %s with %q failed: %v, want a response that rejects it", target, header, err)
 			}
 			body, err := io.ReadAll(res.Body)
-			if res.Body.Close(); err != nil || res.StatusCode < 300 || strings.Contains(strings.ReplaceAll(string(body), "vault/"+secretMarker, ""), secretMarker) {
+			res.Body.Close()
+			if err != nil || res.StatusCode < 300 || strings.Contains(strings.ReplaceAll(string(body), "vault/"+secretMarker, ""), secretMarker) {
 				t.Errorf("GET %s with %q returned %s, %v, want a rejection without the secret\n%s", target, header, res.Status, err, body)
 			}
 		}

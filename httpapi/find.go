@@ -145,7 +145,8 @@ func (s *search) run() error {
 		if visible {
 			s.match(n)
 		}
-		if work += znodeWork; s.data {
+		work += znodeWork
+		if s.data {
 			work += len(n.Data())
 		}
 		if s.end.Found == int64(s.limit) {
@@ -264,7 +265,8 @@ func newNeedle(text string) needle {
 		}
 	}
 	n.low = n.text[n.rare]
-	if n.up = n.low; 'a' <= n.low && n.low <= 'z' {
+	n.up = n.low
+	if 'a' <= n.low && n.low <= 'z' {
 		n.up -= 'a' - 'A'
 	}
 	return n
@@ -294,7 +296,8 @@ type byteFinder struct {
 // from returns the first position of the byte at or after i, or math.MaxInt if there is none.
 func (f *byteFinder) from(s string, i int) int {
 	if f.at < i {
-		if f.at = math.MaxInt; i < len(s) {
+		f.at = math.MaxInt
+		if i < len(s) {
 			if k := strings.IndexByte(s[i:], f.c); k >= 0 {
 				f.at = i + k
 			}

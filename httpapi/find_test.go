@@ -105,7 +105,8 @@ func TestFindSkipsUnreadableSubtrees(t *testing.T) {
 	}
 	for who, want := range map[string]string{"": "/a!/x-2 /a/open/x-1", basic("bob"): "/a!/x-2 /a/open/x-1", basic("ann"): "/a!/x-2 /a/open/x-1 /a/shut/deep/x-4 /a/shut/x-3 /a/x-5"} {
 		paths, end := s.do("GET /v1/find?text=x-&in=name" + who).found()
-		if slices.Sort(paths); strings.Join(paths, " ") != want || end.Looked != int64(map[bool]int{true: 11, false: 6}[len(paths) > 2]) {
+		slices.Sort(paths)
+		if strings.Join(paths, " ") != want || end.Looked != int64(map[bool]int{true: 11, false: 6}[len(paths) > 2]) {
 			t.Errorf("caller %q found %q with the end line %+v, want %s and only the readable znodes counted", who, paths, end, want)
 		}
 	}

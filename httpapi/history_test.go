@@ -126,7 +126,9 @@ func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
 	var paged []wire.Change
 	for query, pages := "", 0; pages < 100; pages++ {
 		page := read[wire.History](s.do("GET /v1/history?recursive=true&limit=333" + query).is(200))
-		if paged, query = append(paged, page.Changes...), "&before="+url.QueryEscape(page.Next); page.Next == "" {
+		paged = append(paged, page.Changes...)
+		query = "&before=" + url.QueryEscape(page.Next)
+		if page.Next == "" {
 			break
 		}
 	}

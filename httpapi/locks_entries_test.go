@@ -77,7 +77,8 @@ func TestCachedLockQueueMatchesTheTree(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var states []*znode.State
 	for step := range 600 {
-		switch holder := random.IntN(60); {
+		holder := random.IntN(60)
+		switch {
 		case step%200 == 199:
 			f.apply(nil, znode.DeleteTreeOp(benchLock))
 			f.fill(30, "")
@@ -89,7 +90,8 @@ func TestCachedLockQueueMatchesTheTree(t *testing.T) {
 			f.request(fmt.Sprintf("DELETE /v1/locks/a?holder=h%d", holder))
 		}
 		state, _ := f.State()
-		if states = append(states, state); step%3 == 0 {
+		states = append(states, state)
+		if step%3 == 0 {
 			state = states[max(0, step-random.IntN(20))]
 		}
 		var want, got []string

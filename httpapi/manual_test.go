@@ -82,7 +82,8 @@ func TestManualHasTheLimitsOfLargeRequests(t *testing.T) {
 	for _, d := range []int64{znode.DefaultDataBytes + 1, 5 << 20, znode.MaxDataBytes} {
 		for _, row := range manualRows(t, "limits.md", "| limit | with a value D above 1 MiB |") {
 			var matches bool
-			switch n := tour.Quantities(t, row[1]); row[0] {
+			n := tour.Quantities(t, row[1])
+			switch row[0] {
 			case "Data and ACLs of a transaction":
 				matches = len(n) == 2 && max(d+n[0], n[1]) == int64(znode.TxnLimitsFor(int(d)).Bytes)
 			case "JSON of a transaction or a pipeline line":

@@ -37,7 +37,8 @@ func BenchmarkParseLine(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		var l inputLine
-		if req.parseLine(&l, text); l.refused != nil {
+		req.parseLine(&l, text)
+		if l.refused != nil {
 			b.Fatalf("parseLine() rejected a valid line with %+v", l.refused)
 		}
 	}

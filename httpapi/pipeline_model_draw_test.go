@@ -181,17 +181,20 @@ func (d *scenarioGenerator) ops(sessionID string, most int) (ops []wire.Op) {
 				meant.Ops = append(slices.Clip(before), modelOp(&op))
 				bad = again.Apply(&meant).Code != znode.OK
 			}
-			if meant.Ops = before; bad && !sessionEnded && !d.oneIn(5) {
+			meant.Ops = before
+			if bad && !sessionEnded && !d.oneIn(5) {
 				continue
 			}
-			if ops = append(ops, op); !badOp(&op, sessionID) {
+			ops = append(ops, op)
+			if !badOp(&op, sessionID) {
 				meant.Ops = append(slices.Clip(before), modelOp(&op))
 			}
 			break
 		}
 	}
 	for n := range d.machine.State().Tree.Subtree(znode.Root) {
-		if get := (wire.Op{Op: "get", Path: n.Path().String()}); len(n.Data()) == len(large) && d.oneIn(6) {
+		get := wire.Op{Op: "get", Path: n.Path().String()}
+		if len(n.Data()) == len(large) && d.oneIn(6) {
 			ops = append(ops, get, get, get)
 			break
 		}
@@ -252,7 +255,8 @@ func (d *scenarioGenerator) create(o *wire.Op, sessionID string) {
 	if !d.oneIn(10) {
 		o.Path = strings.TrimSuffix(o.Path, "/") + pick(d, "/a", "/b", "/é %", "/a/b")
 	}
-	if o.Parents = d.oneIn(3); m.Sequential() {
+	o.Parents = d.oneIn(3)
+	if m.Sequential() {
 		o.Path = strings.TrimSuffix(o.Path, pick(d, "a", "b", "-"))
 	}
 	if m.HasTTL() {
@@ -295,7 +299,8 @@ func (d *scenarioGenerator) version(o *wire.Op, n *znode.Znode) {
 	case 4, 5, 6, 7:
 		return
 	}
-	if o.Version = &version; version >= 0 && d.oneIn(2) {
+	o.Version = &version
+	if version >= 0 && d.oneIn(2) {
 		o.Czxid = &czxid
 	}
 }

@@ -92,7 +92,8 @@ func (d *scenarioGenerator) applyToModel(y *modelTxn, sessionID string) txnOutco
 	txn := znode.Txn{Session: keyFor(sessionID)}
 	for i := range y.ops {
 		if badOp(&y.ops[i], sessionID) {
-			if v.Code = wire.BadArguments; y.many {
+			v.Code = wire.BadArguments
+			if y.many {
 				v.Failed = i
 			}
 			return v
@@ -123,7 +124,8 @@ func (d *scenarioGenerator) applyToModel(y *modelTxn, sessionID string) txnOutco
 	}
 	v.Code = wire.Code(res.Code.String())
 	failed := &res.Ops[res.Failed]
-	if v.Path = failed.Path.String(); res.Code == znode.SessionExpired {
+	v.Path = failed.Path.String()
+	if res.Code == znode.SessionExpired {
 		v.Path = "" // The error concerns no znode.
 	}
 	if res.Code == znode.BadVersion {

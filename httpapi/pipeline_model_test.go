@@ -174,7 +174,8 @@ func (l *phase) pipe(s *server) (lines []line) {
 			s.t.Errorf("reading the response failed after %q: %v", text, err)
 			break
 		}
-		if lines = append(lines, l); len(answers) < cap(answers) {
+		lines = append(lines, l)
+		if len(answers) < cap(answers) {
 			answers <- struct{}{}
 		}
 	}

@@ -299,7 +299,8 @@ type readDeadline struct {
 func (d *readDeadline) set(line uint64, begun bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch now := time.Now(); {
+	now := time.Now()
+	switch {
 	case d.off, !d.fixed.IsZero():
 	case !begun:
 		d.line = 0

@@ -184,7 +184,8 @@ func TestPermissionsMatchANaiveModel(t *testing.T) {
 			outcomes[[2]int{kind, status}] = true
 		}
 		for range 100 {
-			if before := s.state(); random.IntN(2) == 0 {
+			before := s.state()
+			if random.IntN(2) == 0 {
 				write(modelSetPolicy+random.IntN(2), "root", pick(append(paths, "/")))
 				s.Fail(apitest.Faults{Old: before})
 			}

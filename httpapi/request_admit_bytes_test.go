@@ -250,7 +250,8 @@ func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 			}
 		}
 		for i := range 4 * capacity * seconds {
-			if clients.Go(func() { write(hog) }); i%400 == 0 {
+			clients.Go(func() { write(hog) })
+			if i%400 == 0 {
 				clients.Go(func() { write(modest) })
 			}
 			time.Sleep(time.Second / (4 * capacity))

@@ -101,7 +101,8 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 			{"GET", "/v1/znodes/", 429}, {"GET", "/readyz", 200}, {"GET", "/v1/clients", 200}, {"POST", "/v1/sessions/" + live.ID + "/keepalive", 200},
 		} {
 			conn := dial()
-			if got := conn.sendRequest(row.method, row.target).is(row.status); row.status == 429 {
+			got := conn.sendRequest(row.method, row.target).is(row.status)
+			if row.status == 429 {
 				got.fails(429, wire.Throttled)
 			}
 			conn.isClosed()

@@ -214,7 +214,8 @@ func TestAStreamGetsItsInitialStateAheadOfAnotherClientsBacklog(t *testing.T) {
 		c.flood(hog, 200, "GET /v1/watch?initial=true\nUnread: true")
 		call := c.flood(modest, 1, "GET /v1/watch?initial=true&once=true")[0]
 		c.apply(znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent))
-		if synctest.Wait(); !call.finished() || !strings.Contains(call.wait().body, "event: open") {
+		synctest.Wait()
+		if !call.finished() || !strings.Contains(call.wait().body, "event: open") {
 			t.Errorf("the second client's stream has finished = %t, want it to have ended after an open event; the pool of initial states is at %+v",
 				call.finished(), c.usage(limits.InitialStates))
 		}

@@ -47,7 +47,8 @@ func negotiate(accept string) int {
 	for part := range strings.SplitSeq(accept, ",") {
 		order++
 		mediaType, parameters, _ := strings.Cut(part, ";")
-		switch q := quality(parameters); strings.ToLower(textproto.TrimString(mediaType)) {
+		q := quality(parameters)
+		switch strings.ToLower(textproto.TrimString(mediaType)) {
 		case "application/json":
 			json.q, json.order = q, order
 		case "application/octet-stream":

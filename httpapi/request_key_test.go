@@ -16,7 +16,8 @@ import (
 // keyed adds an Idempotency-Key to a request.
 func keyed(request, key string) string {
 	head, body, ok := strings.Cut(request, "\n\n")
-	if head += "\nIdempotency-Key: " + key; ok {
+	head += "\nIdempotency-Key: " + key
+	if ok {
 		head += "\n\n" + body
 	}
 	return head

@@ -96,7 +96,8 @@ func TestPollWaitsForARelevantChange(t *testing.T) {
 				t.Errorf("the body is %s, want it to contain %q", a.body, c.body)
 			}
 			eventually(t, "the subscription is released", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
-			if want := ""; strings.Contains(c.request, "Prefer") {
+			want := ""
+			if strings.Contains(c.request, "Prefer") {
 				a.has("Preference-Applied", "wait=60")
 			} else {
 				a.has("Preference-Applied", want)

@@ -137,7 +137,8 @@ func (w *streamedResponse) comma(before int) bool {
 		return true
 	}
 	ok := w.write()
-	if w.b = w.b[:0]; ok {
+	w.b = w.b[:0]
+	if ok {
 		w.beginCompute()
 	}
 	return ok

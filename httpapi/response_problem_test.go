@@ -249,7 +249,8 @@ func TestCrossOriginWritesAreRejected(t *testing.T) {
 		"Sec-Fetch-Site: cross-site": 403, "Sec-Fetch-Site: same-site": 403, "Sec-Fetch-Site: same-origin": 201, "Sec-Fetch-Site: none": 201,
 		"Origin: http://evil.example": 403, "Origin: http://" + s.addr: 201, "Origin: null": 403, "User-Agent: curl": 201,
 	} {
-		if a := s.do("PUT /v1/znodes/a\n" + header); status == 403 {
+		a := s.do("PUT /v1/znodes/a\n" + header)
+		if status == 403 {
 			a.fails(403, wire.CrossOrigin)
 			s.do("POST /v1/txn\n"+header+"\n\n{}").fails(403, wire.CrossOrigin)
 			s.do("POST /v1/znodes/a\n"+header).fails(403, wire.CrossOrigin)

@@ -75,7 +75,8 @@ func (req *request) sendHeader(status int) {
 		for line := range strings.Lines(text) {
 			name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
 			values = append(values, value)
-			if n := len(values); h[name] == nil {
+			n := len(values)
+			if h[name] == nil {
 				h[name] = values[n-1 : n : n]
 			} else {
 				h[name] = append(h[name], value)

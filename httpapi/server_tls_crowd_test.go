@@ -36,7 +36,8 @@ func TestSimultaneousTLSHandshakesAreNotAllRunnableAtOnce(t *testing.T) {
 		var begun, crowded atomic.Int64
 		config := func() *tls.Config {
 			runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
-			if metrics.Read(runnable); runnable[0].Value.Uint64() > crowd/4 {
+			metrics.Read(runnable)
+			if runnable[0].Value.Uint64() > crowd/4 {
 				crowded.Add(1)
 			}
 			begun.Add(1)

@@ -56,7 +56,8 @@ func TestKeepaliveDelayDependsOnPauseAndTimeout(t *testing.T) {
 			keepalive = "/v1/sessions/" + id + "/keepalive"
 			time.Sleep(tt.pause)
 			start := time.Now()
-			if conn.sendRequest("POST", keepalive).is(200); time.Since(start) != tt.want {
+			conn.sendRequest("POST", keepalive).is(200)
+			if time.Since(start) != tt.want {
 				c.t.Errorf("timeout %v, pause %v: the keepalive waited %v, want %v", tt.timeout, tt.pause, time.Since(start), tt.want)
 			}
 		}

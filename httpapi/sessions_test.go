@@ -181,7 +181,8 @@ func TestInvalidSessionReferencesAreRejected(t *testing.T) {
 		if strings.Contains(request, "sessions/%s") && !strings.Contains(request, "POST") && !strings.Contains(request, "events") && !strings.Contains(request, "path=") {
 			continue // These routes accept the public name.
 		}
-		if a.is(400); !strings.HasPrefix(request, "HEAD") && !strings.Contains(a.fails(400, wire.BadArguments).Detail, "s1 is the public name") {
+		a.is(400)
+		if !strings.HasPrefix(request, "HEAD") && !strings.Contains(a.fails(400, wire.BadArguments).Detail, "s1 is the public name") {
 			t.Errorf("%s returned %s, want a hint that s1 is the public name", request, a.body)
 		}
 		if o = s.open(); o.Owner != "s1" { // Start again, so that the session is s1.

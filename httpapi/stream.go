@@ -183,7 +183,10 @@ func (req *request) readStreamOptions(w *streamOptions) (err error) {
 	inQuery, _ := req.query.get("lastEventId")
 	if v := cmp.Or(textproto.TrimString(req.r.Header.Get("Last-Event-ID")), inQuery); v != "" {
 		z, err := strconv.ParseUint(v, 10, 63)
-		if w.resumes, w.since, w.lost = true, znode.Zxid(z), err != nil; w.lost {
+		w.resumes = true
+		w.since = znode.Zxid(z)
+		w.lost = err != nil
+		if w.lost {
 			w.since = 0
 		}
 	}

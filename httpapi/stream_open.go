@@ -187,7 +187,8 @@ func (s *stream) subscribe(after znode.Zxid) error {
 	if s.options.documents {
 		sub.SkipEphemerals()
 	}
-	if s.sub = sub; s.socket != nil {
+	s.sub = sub
+	if s.socket != nil {
 		sub.SetPush(s.push)
 	}
 	return nil

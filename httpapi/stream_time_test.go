@@ -193,7 +193,8 @@ func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 			synctest.Wait() // The server's first write is now blocked.
 			var first znode.Zxid
 			for i := range 200 {
-				if z := w.do("set /a x"); i == 0 {
+				z := w.do("set /a x")
+				if i == 0 {
 					first = z
 				}
 			}

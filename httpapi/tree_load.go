@@ -361,7 +361,8 @@ func (b *treeBatch) count(line int64) {
 }
 
 func (b *treeBatch) skip(p znode.Path) {
-	if b.skipped++; len(b.paths) < maxSkippedPaths {
+	b.skipped++
+	if len(b.paths) < maxSkippedPaths {
 		b.paths = append(b.paths, p.String())
 	}
 }

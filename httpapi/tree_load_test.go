@@ -285,7 +285,8 @@ func TestKeyedImportIsAppliedOnce(t *testing.T) {
 	first.wantImportCounts("1001 0 0 0 0 1001")
 	s.do("PUT /v1/znodes/copy/0000007\n\nchanged since").is(200)
 	again := s.do(request+exported).has("Idempotent-Replayed", "true")
-	if again.wantImportCounts("1001 0 0 0 0 1001"); again.body != first.body {
+	again.wantImportCounts("1001 0 0 0 0 1001")
+	if again.body != first.body {
 		t.Errorf("the replay returned %s, want %s", again.body, first.body)
 	}
 	s.do("GET /v1/znodes/copy/0000007").wantBody("changed since")

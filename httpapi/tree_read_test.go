@@ -126,7 +126,8 @@ func TestTreeCountReportsDescendantsAndBytes(t *testing.T) {
 		if strings.Contains(want, "%d") {
 			want = fmt.Sprintf(want, s.state().Tree.Bytes())
 		}
-		if a := s.do(request).is(200); want != "" {
+		a := s.do(request).is(200)
+		if want != "" {
 			a.wantBody(want + "\n")
 		}
 	}

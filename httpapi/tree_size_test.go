@@ -43,7 +43,8 @@ func (l *treeGenerator) next() []byte {
 	l.at++
 	path := "/l"
 	if i > 0 {
-		if path += fmt.Sprintf("/d%05d", (i-1)/1000); (i-1)%1000 > 0 {
+		path += fmt.Sprintf("/d%05d", (i-1)/1000)
+		if (i-1)%1000 > 0 {
 			path += fmt.Sprintf("/n%03d", (i-1)%1000)
 		}
 	}

@@ -149,7 +149,8 @@ func TestATransactionFiresItsWatchesInOneMessage(t *testing.T) {
 		if err != nil {
 			t.Fatalf("posting the transaction %q failed: %v, want status %d", text, err, status)
 		}
-		if _ = res.Body.Close(); res.StatusCode != status {
+		_ = res.Body.Close()
+		if res.StatusCode != status {
 			t.Errorf("the transaction %q returned %s, want %d", text, res.Status, status)
 		}
 	}

@@ -319,11 +319,13 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	}
 	for _, kind := range []znode.Kind{znode.SetACL, znode.SetPolicy} {
 		for _, id := range []string{digest, oldDigest} {
-			if grant(kind, acl.Digest, id); !writesLeak() {
+			grant(kind, acl.Digest, id)
+			if !writesLeak() {
 				t.Errorf("%s: the digest %s is not in the log, although an entry needs it", kind, id)
 			}
 		}
-		if grant(kind, acl.User, "ann"); writesLeak() {
+		grant(kind, acl.User, "ann")
+		if writesLeak() {
 			t.Errorf("%s: the digest is still in the log after the last entry was replaced", kind)
 		}
 	}

@@ -239,7 +239,8 @@ func (f *fsm) logEvent(level slog.Level, msg string, attrs ...any) {
 // applyCommand applies the transactions of the current command. It returns their results only if wanted is true.
 func (f *fsm) applyCommand(wanted bool, l *raft.Log) (results []*znode.Result) {
 	if f.cmd.Restore != nil {
-		if r := f.restoreStep(f.cmd.Restore, l.Term); wanted {
+		r := f.restoreStep(f.cmd.Restore, l.Term)
+		if wanted {
 			results = append(results, r)
 		}
 		return results

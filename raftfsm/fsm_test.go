@@ -100,7 +100,8 @@ func TestNothingIsAppliedBeforeTheDiskHasIt(t *testing.T) {
 		if n.progress.latest.Load().index >= index {
 			t.Errorf("entry %d was applied before the disk had it", index)
 		}
-		if asked = append(asked, index); index > 2 {
+		asked = append(asked, index)
+		if index > 2 {
 			return errors.New("the sync failed")
 		}
 		return nil

@@ -313,7 +313,8 @@ func (j *judge) trackWork(elapsed time.Duration, o observation) {
 	}
 	// A member whose Apply is stuck goes on storing entries, which is no progress.
 	stored := !o.applying && o.storeSteps != j.last.storeSteps
-	if j.stalledFor += elapsed; j.waitsFor == "" || before == "" || stored || o.applySteps != j.last.applySteps {
+	j.stalledFor += elapsed
+	if j.waitsFor == "" || before == "" || stored || o.applySteps != j.last.applySteps {
 		j.stalledFor = 0
 	}
 	wait := o.storeWait

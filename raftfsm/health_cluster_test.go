@@ -188,7 +188,8 @@ func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		for range 100 {
-			if time.Sleep(100 * time.Millisecond); !c.Node(0).Reachable() {
+			time.Sleep(100 * time.Millisecond)
+			if !c.Node(0).Reachable() {
 				t.Fatal("Reachable() = false on the leader, want true so that it keeps expiring sessions")
 			}
 		}

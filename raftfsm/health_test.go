@@ -31,7 +31,8 @@ func TestAMemberStaysHealthyWhileItReceivesOrRestoresASnapshot(t *testing.T) {
 		"restoring": func(o *observation) { o.applySteps++ },
 	} {
 		levels, _ := runJudge(time.Minute, func(now time.Duration, commit uint64, o *observation) {
-			if advance(o); now > 8*time.Second {
+			advance(o)
+			if now > 8*time.Second {
 				o.applied = commit
 			}
 		})
@@ -55,7 +56,8 @@ func TestAMemberThatFallsEverFurtherBehindIsSickUntilItHasCaughtUp(t *testing.T)
 	const recovery = 2 * time.Minute
 	levels, times := runJudge(3*time.Minute, func(now time.Duration, commit uint64, o *observation) {
 		o.applySteps++
-		if o.applied = commit / 2; now > recovery {
+		o.applied = commit / 2
+		if now > recovery {
 			o.applied = commit
 		}
 	})
@@ -69,7 +71,8 @@ func TestAMemberThatFallsEverFurtherBehindIsSickUntilItHasCaughtUp(t *testing.T)
 func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 	const sync = 3 * time.Second
 	levels, times := runJudge(time.Minute, func(now time.Duration, commit uint64, o *observation) {
-		if o.storeWait = now%sync + time.Millisecond; now%sync == 0 {
+		o.storeWait = now%sync + time.Millisecond
+		if now%sync == 0 {
 			o.applied, o.storeSteps = commit, o.storeSteps+1
 		}
 	})
@@ -86,7 +89,8 @@ func TestThePaceIsTheLongestRecentWait(t *testing.T) {
 	j := newJudge(DefaultHeartbeat)
 	j.observe(healthTick, observation{storeWait: 2 * sync})
 	for j.now < busyFor {
-		if j.observe(healthTick, observation{storeWait: j.now % sync}); j.pace < sync-healthTick {
+		j.observe(healthTick, observation{storeWait: j.now % sync})
+		if j.pace < sync-healthTick {
 			t.Fatalf("pace = %v after %v, want about %v, the duration of every sync", j.pace, j.now, sync)
 		}
 	}

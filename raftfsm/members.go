@@ -171,7 +171,9 @@ func (n *Node) role() role {
 	}
 	// This is the address that the leader advertises. It is valid even if the configuration has an outdated one.
 	addr, id := n.raft.LeaderWithID()
-	if r.leader, r.addr = string(id), parseAddress(addr).Addr; r.leader == n.cfg.Name {
+	r.leader = string(id)
+	r.addr = parseAddress(addr).Addr
+	if r.leader == n.cfg.Name {
 		r.leader = "" // this member has just stepped down
 	}
 	return r

@@ -99,7 +99,8 @@ func (r *readdressing) read() error {
 		if l.Type != raft.LogConfiguration {
 			continue
 		}
-		if r.entries = append(r.entries, &l); i > r.at {
+		r.entries = append(r.entries, &l)
+		if i > r.at {
 			r.at, r.newest = i, raft.DecodeConfiguration(l.Data)
 		}
 	}
@@ -128,7 +129,8 @@ func (r *readdressing) readSnapshots() error {
 		if err := json.Unmarshal(m.fields[configurationField], &m.configuration); err != nil {
 			return fmt.Errorf("%s: the configuration: %w", path, err)
 		}
-		if r.metas[path] = m; n.index >= r.at {
+		r.metas[path] = m
+		if n.index >= r.at {
 			r.at, r.newest = n.index, m.configuration
 		}
 	}

@@ -171,7 +171,8 @@ func (r *Recovery) findSelf(conf raft.Configuration) error {
 	p := &r.plan
 	for _, s := range conf.Servers {
 		m := memberOf(s, byName[string(s.ID)].URL)
-		if p.Members = append(p.Members, m); m.Name == name {
+		p.Members = append(p.Members, m)
+		if m.Name == name {
 			p.Self, p.Voter = m, s.Suffrage == raft.Voter
 		}
 	}

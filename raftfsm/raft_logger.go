@@ -79,7 +79,8 @@ func (h *hclogger) Log(level hclog.Level, msg string, args ...any) {
 	case expected[msg], disconnecting[msg] && disconnected(args), slices.Contains(args, any(errWithdrawn)):
 		level = hclog.Debug
 	case unreachable[msg]:
-		if level = hclog.Warn; !h.throttle.due(msg) {
+		level = hclog.Warn
+		if !h.throttle.due(msg) {
 			level = hclog.Debug
 		}
 	}

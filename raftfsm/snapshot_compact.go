@@ -69,7 +69,8 @@ func (s *logSize) applied(logs []*raft.Log) {
 	for _, l := range logs {
 		bytes += int64(len(l.Data))
 	}
-	if s.bytes += bytes; s.wrote != nil {
+	s.bytes += bytes
+	if s.wrote != nil {
 		s.wrote(bytes)
 	}
 	if s.entries == 0 {

@@ -66,7 +66,8 @@ func TestASnapshotFollowsAtOnceOnlyIfTheLogOutgrewItsLimitMeanwhile(t *testing.T
 	if anotherFollows() {
 		t.Fatal("a snapshot follows one during which a single byte was applied")
 	}
-	if apply(limit); !s.running.Load() {
+	apply(limit)
+	if !s.running.Load() {
 		t.Fatal("the byte that was applied during the last snapshot did not count")
 	}
 }

@@ -108,7 +108,8 @@ func firstStart(cfg FolderConfig, want *guard.Identity) error {
 		if err := ValidateMembers(cfg.Members); err != nil {
 			return err
 		}
-		if want.Cluster = ClusterID(cfg.Members); len(cfg.Members) == 1 {
+		want.Cluster = ClusterID(cfg.Members)
+		if len(cfg.Members) == 1 {
 			// No other member has to compute the same ID. A random ID also protects a cluster that grows later: if the
 			// first member loses its directory and bootstraps again, the others must not mistake it for their member.
 			want.Cluster = newClusterID()

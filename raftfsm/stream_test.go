@@ -32,7 +32,8 @@ type streamWorkload struct {
 func randomFilter(rng *rand.Rand) properties.Filter {
 	some := watchedPaths[rng.IntN(len(watchedPaths)):]
 	some = some[:1+rng.IntN(len(some))]
-	switch f := (properties.Filter{Paths: some}); rng.IntN(6) {
+	f := properties.Filter{Paths: some}
+	switch rng.IntN(6) {
 	case 0:
 		f.Data = true
 		return f

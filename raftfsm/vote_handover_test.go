@@ -23,7 +23,8 @@ func requireEachToLead(t *testing.T, c *raftfsmtest.Cluster) {
 	t.Helper()
 	for i := range c.Len() {
 		for deadline := time.Now().Add(4 * recoveryLimit); c.Leader() != i; time.Sleep(heartbeat / 5) {
-			if err := makeLeader(c, i); time.Now().After(deadline) {
+			err := makeLeader(c, i)
+			if time.Now().After(deadline) {
 				t.Fatalf("%s did not become the leader within %v; the last Transfer() = %v\n%s", c.Name(i), 4*recoveryLimit, err, c.Describe())
 			}
 		}

@@ -299,7 +299,8 @@ func (b *batcher[K]) sweep() {
 	kept := b.queue[:0]
 	for _, k := range b.queue {
 		w := b.pending[k]
-		if b.dropAbandoned(w); len(w.slots) > 0 || w.touch {
+		b.dropAbandoned(w)
+		if len(w.slots) > 0 || w.touch {
 			kept = append(kept, k)
 		} else {
 			delete(b.pending, k)

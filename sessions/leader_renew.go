@@ -106,7 +106,8 @@ func (t *tracker) renew(ctx context.Context, keys []znode.SessionKey) ([]leaseRe
 	}
 	start := t.now()
 	unapplied, err := t.member.ConfirmLeases(ctx)
-	if t.judgeConfirmation(ctx, start, err); err != nil {
+	t.judgeConfirmation(ctx, start, err)
+	if err != nil {
 		return nil, err
 	}
 	return t.reply(ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {

@@ -56,7 +56,8 @@ func TestTableAgreesWithNaive(t *testing.T) {
 				}
 			}
 			for o, l := range taken {
-				if delete(taken, o); r.IntN(2) == 0 {
+				delete(taken, o)
+				if r.IntN(2) == 0 {
 					table.remove(l)
 				} else {
 					table.revive(l, now)

@@ -150,7 +150,8 @@ func TestSessionOpenedJustNowCanBeRenewed(t *testing.T) {
 		f.machine.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key(1), 5000)}})
 		f.state.Store(f.machine.State())
 		f.mu.Unlock()
-		if f.mustKeepalive(0, 1); time.Since(begin) > 2*batchGap {
+		f.mustKeepalive(0, 1)
+		if time.Since(begin) > 2*batchGap {
 			t.Errorf("Keepalive() took %v, want at most %v", time.Since(begin), 2*batchGap)
 		}
 		time.Sleep(7 * time.Second)

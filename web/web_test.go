@@ -117,7 +117,8 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 		etags[wantGzip] = h.Get("Etag")
 		r.Header.Set("If-None-Match", h.Get("Etag"))
 		w = httptest.NewRecorder()
-		if p.Serve(w, r, "main.js"); w.Code != http.StatusNotModified {
+		p.Serve(w, r, "main.js")
+		if w.Code != http.StatusNotModified {
 			t.Errorf("Accept-Encoding %q: status %d when revalidating, want 304", accept, w.Code)
 		}
 	}

@@ -30,7 +30,8 @@ func expectOutput(t *testing.T, exit int, want, line string) {
 func protectedZnodes(t *testing.T, s *clienttest.Server, path string) (count int) {
 	t.Helper()
 	for n := range s.State().Tree.Subtree(znode.MustPath(path)) {
-		if count++; n.ACL().IsOpen() {
+		count++
+		if n.ACL().IsOpen() {
 			t.Errorf("%s has the open ACL, want a restricted one", n.Path())
 		}
 	}

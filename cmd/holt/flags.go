@@ -36,7 +36,8 @@ func normalizeArgs(program *kong.Node, args []string) []string {
 		if !known {
 			return args // kong reports the error
 		}
-		if flags++; value && !whole {
+		flags++
+		if value && !whole {
 			flags++
 		}
 	}

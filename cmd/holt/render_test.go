@@ -106,7 +106,8 @@ func TestRenderWatch(t *testing.T) {
 			"--check", `! grep -q bad "$HOLT_FILE"`, "--reload", "! rm fail-once 2>/dev/null && cat out >>reloads"}, &cli.Console{Out: &log, Err: &log})
 	}()
 	defer func() {
-		if interrupt(); <-exited != cli.ExitDone {
+		interrupt()
+		if <-exited != cli.ExitDone {
 			t.Errorf("render --watch failed after an interrupt, want exit status 0; it printed:\n%s", &log)
 		}
 	}()

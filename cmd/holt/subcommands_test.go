@@ -330,7 +330,8 @@ func checkClosedOutput(t *testing.T, args ...string) {
 	cmd := holtCommand(t, args...)
 	cmd.Stdin = strings.NewReader(createOp)
 	cmd.Stdout = w
-	if err := cmd.Run(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
+	err := cmd.Run()
+	if cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
 		t.Errorf("holt %v with a closed output ended with %v, want SIGPIPE", args, err)
 	}
 }
@@ -446,7 +447,8 @@ func TestSIGTERMEndsASubcommandWhoseOutputIsNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = cmd.Process.Signal(syscall.SIGTERM)
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != cli.ExitFailed {
+	err := cmd.Wait()
+	if cmd.ProcessState.ExitCode() != cli.ExitFailed {
 		t.Errorf("after SIGTERM, holt get ended with %v, want status 1", err)
 	}
 }

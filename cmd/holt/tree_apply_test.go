@@ -544,7 +544,8 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 		mustExit(t, 0, document, "apply", root+"-copy", "-")
 		mustExit(t, 0, "", "diff", root, root+"-copy")
 		zxid := s.State().Zxid
-		if out, _ := mustExit(t, 0, document, "apply", root, "-", "--prune"); s.State().Zxid != zxid {
+		out, _ := mustExit(t, 0, document, "apply", root, "-", "--prune")
+		if s.State().Zxid != zxid {
 			t.Errorf("seed %d: applying the export to its own subtree wrote to it, want no changes:\n%s", seed, out)
 		}
 	}

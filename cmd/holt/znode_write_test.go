@@ -61,7 +61,8 @@ func TestAWriteWithALostResponseSucceedsAndIsAppliedOnce(t *testing.T) {
 		}
 	}
 	s.Lose(1)
-	if openSessionID(t); s.State().Sessions.Len() != 2 {
+	openSessionID(t)
+	if s.State().Sessions.Len() != 2 {
 		t.Errorf("%d sessions were opened by two commands, want 2", s.State().Sessions.Len())
 	}
 }

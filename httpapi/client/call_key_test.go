@@ -221,7 +221,8 @@ func TestOnlyNonIdempotentCallsSendAKey(t *testing.T) {
 		if (key != "") != step.key || seen[key] != "" {
 			t.Errorf("%s sent the key %q (used before by %q), want a new key = %t", step.name, key, seen[key], step.key)
 		}
-		if seen[key] = step.name; key == "" {
+		seen[key] = step.name
+		if key == "" {
 			delete(seen, "")
 		}
 		n = len(s.Requests())

@@ -101,7 +101,8 @@ func (m *conditionedMembers) RoundTrip(r *http.Request) (*http.Response, error) 
 			return respond(0, http.StatusMethodNotAllowed, "")
 		}
 	case "lagging":
-		if delay = 1100 * time.Millisecond; !needsQuorum && seen <= pastZxid {
+		delay = 1100 * time.Millisecond
+		if !needsQuorum && seen <= pastZxid {
 			delay = 0
 			zxid = pastZxid
 		}

@@ -190,7 +190,8 @@ func TestChildrenAreListedAcrossPages(t *testing.T) {
 	}
 	n := 0
 	for _, err := range c.AllChildren(t.Context(), "/none", client.ChildrenQuery{}) {
-		if n++; !errors.Is(err, client.NoNode) {
+		n++
+		if !errors.Is(err, client.NoNode) {
 			t.Errorf("AllChildren() of a missing znode = %v, want no_node", err)
 		}
 	}

@@ -131,7 +131,8 @@ func (c *shared) returnIfConfirmed(q *call) {
 	d.asking.Go(func() {
 		defer cancel()
 		if original != nil { // A member that has not even refused the renewal is not asked again.
-			if original.abortWith(ctx); original.err == nil {
+			original.abortWith(ctx)
+			if original.err == nil {
 				c.returnTo(endpoint)
 			}
 			if original.err == nil || original.err.Code() != NoLeader {

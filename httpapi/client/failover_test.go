@@ -126,7 +126,9 @@ func TestFailoverOfReadsAndKeylessWrites(t *testing.T) {
 				if write {
 					net.steps, net.asked = map[string][]step{"a": c.a, "b": c.b}, nil
 					cl = connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: net}})
-					if want, asked = c.write, "ab"; c.stays {
+					want = c.write
+					asked = "ab"
+					if c.stays {
 						asked = "a"
 					}
 					_, err = cl.Keyless().Put(t.Context(), "/a", nil, client.Version(3))

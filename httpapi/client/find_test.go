@@ -23,7 +23,8 @@ func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 			}
 			paths = append(paths, f.Path)
 		}
-		if slices.Sort(paths); text == "0" {
+		slices.Sort(paths)
+		if text == "0" {
 			want-- // /copy itself
 		}
 		if distinct := len(slices.Compact(paths)); distinct != want {

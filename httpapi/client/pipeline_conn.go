@@ -313,7 +313,8 @@ func readResult(in *bufio.Reader) ([]byte, error) {
 			text, err = in.ReadSlice('\n')
 			long = append(long, text...)
 		}
-		if text = long; len(long) > maxResultLine {
+		text = long
+		if len(long) > maxResultLine {
 			return nil, errTooLong
 		}
 	}

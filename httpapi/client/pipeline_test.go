@@ -237,7 +237,8 @@ func TestPipelineOverAConnectionThatBreaks(t *testing.T) {
 	}
 	p.Close()
 	c.Close()
-	if k.mu.Lock(); k.cuts < 5 || replayed == 0 {
+	k.mu.Lock()
+	if k.cuts < 5 || replayed == 0 {
 		t.Errorf("got %d broken connections and %d replays, want at least 5 and 1 for a meaningful test", k.cuts, replayed)
 	}
 	k.mu.Unlock()

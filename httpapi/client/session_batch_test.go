@@ -204,7 +204,8 @@ func TestSlowSessionDoesNotHoldUpItsBatch(t *testing.T) {
 		}
 		sessions := s.open(3, 6*time.Second)
 		s.requireRequests(3500*time.Millisecond, "[3 3 3 3 1 1 1]") // The unanswered batch has three copies.
-		if s.requestsDuring(2500 * time.Millisecond); !isLost(sessions[0]) {
+		s.requestsDuring(2500 * time.Millisecond)
+		if !isLost(sessions[0]) {
 			t.Error("the session that was never renewed is not lost")
 		}
 		s.requireRequests(8*time.Second, "[2 2 2 2]")

@@ -165,7 +165,8 @@ func TestSessionIsLostWithoutAcknowledgement(t *testing.T) {
 					t.Fatalf("just before the timeout, Err() = %v and lost = %t, want a live session", s.Err(), isLost(s))
 				}
 				time.Sleep(2 * time.Millisecond)
-				if synctest.Wait(); !isLost(s) || !errors.Is(s.Err(), client.SessionExpired) || s.Left() != 0 {
+				synctest.Wait()
+				if !isLost(s) || !errors.Is(s.Err(), client.SessionExpired) || s.Left() != 0 {
 					t.Fatalf("after the timeout, Err() = %v, lost = %t and Left() = %v, want session_expired, true and 0", s.Err(), isLost(s), s.Left())
 				}
 				h.renewals(nil) // The servers recover.
@@ -235,7 +236,8 @@ func TestSessionExpiresWhileItsKeepaliveIsFrozen(t *testing.T) {
 			t.Errorf("with a blocked keepalive, Err() = %v and lost = %t, want session_expired and true", s.Err(), isLost(s))
 		}
 		close(blocked)
-		if synctest.Wait(); s.Err() == nil {
+		synctest.Wait()
+		if s.Err() == nil {
 			t.Error("a late response revived the session")
 		}
 	})

@@ -121,7 +121,8 @@ func (s *stream) run(ctx context.Context) {
 		}
 		if s.partial {
 			s.partial, s.repositioning = false, false
-			if s.deliver(Message{Kind: Reset, Reason: Interrupted, JSON: []byte(`{"zxid":0,"reason":"interrupted","events":[]}`)}); s.done {
+			s.deliver(Message{Kind: Reset, Reason: Interrupted, JSON: []byte(`{"zxid":0,"reason":"interrupted","events":[]}`)})
+			if s.done {
 				return
 			}
 		}
@@ -134,7 +135,8 @@ func (s *stream) run(ctx context.Context) {
 			continue
 		}
 		endpoint = s.endpoints.after(endpoint)
-		if failed++; s.heard && time.Since(connected) >= stableConnection {
+		failed++
+		if s.heard && time.Since(connected) >= stableConnection {
 			failed = 0
 		}
 		if !s.pause(ctx, failed, err.retryAfter) {

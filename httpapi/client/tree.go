@@ -79,7 +79,8 @@ func ParseTreeLine(line []byte) (*TreeNode, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", in.Path, err)
 	}
-	if n.Data = data; data == nil {
+	n.Data = data
+	if data == nil {
 		n.Data = []byte{}
 	}
 	return n, nil

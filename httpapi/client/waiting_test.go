@@ -302,12 +302,14 @@ func TestWaitersLeaveAnIsolatedMemberOnlyForAReadyOne(t *testing.T) {
 		a.isolated.Store(true)
 		b.isolated.Store(true)
 		time.Sleep(12 * time.Second)
-		if synctest.Wait(); a.waiting.Load() != 1 || b.waiting.Load() != 0 {
+		synctest.Wait()
+		if a.waiting.Load() != 1 || b.waiting.Load() != 0 {
 			r.t.Errorf("with no member ready, %d calls wait at member a and %d at b, want 1 and 0", a.waiting.Load(), b.waiting.Load())
 		}
 		b.isolated.Store(false)
 		time.Sleep(client.DefaultSilenceTimeout / 2)
-		if synctest.Wait(); a.waiting.Load() != 0 || b.waiting.Load() != 1 {
+		synctest.Wait()
+		if a.waiting.Load() != 0 || b.waiting.Load() != 1 {
 			r.t.Errorf("with b ready, %d calls wait at member a and %d at b, want 0 and 1", a.waiting.Load(), b.waiting.Load())
 		}
 		r.release()

@@ -14,7 +14,8 @@ func AppendACL(b []byte, l acl.List, masked bool) []byte {
 		if !first {
 			b = append(b, ',')
 		}
-		if first = false; masked {
+		first = false
+		if masked {
 			e.ID = e.Masked()
 		}
 		b = AppendString(append(b, `{"scheme":`...), e.Scheme.String())

@@ -26,7 +26,8 @@ func AppendChange(b []byte, c *znode.Change, with Include) []byte {
 	if c.Author.Unverified() {
 		b = append(b, `,"unverified":true`...)
 	}
-	switch length := len(c.Znode.Data()); {
+	length := len(c.Znode.Data())
+	switch {
 	case c.Erased:
 		b = append(b, `,"erased":true`...)
 	case c.Deleted:

@@ -44,7 +44,8 @@ func AppendString(b []byte, s string) []byte {
 			continue
 		}
 		b = append(b, s[plain:i]...)
-		switch plain = i + 1; c {
+		plain = i + 1
+		switch c {
 		case '"', '\\':
 			b = append(b, '\\', c)
 		case '\n':

@@ -107,7 +107,8 @@ func (s *scanner) acl() (*[]wire.ACLEntry, bool) {
 		if !s.object(func(name string) bool { return s.aclField(name, &e, &seen) }) {
 			return nil, false
 		}
-		if all = append(all, e); s.char(']') {
+		all = append(all, e)
+		if s.char(']') {
 			return &all, true
 		}
 		if !s.char(',') {

@@ -85,7 +85,8 @@ func TestTruncatedOrOversizedBatchIsRejected(t *testing.T) {
 		if err := tt.c.Validate(); (err == nil) != tt.ok {
 			t.Errorf("%s: Validate() = %v, want success: %t", tt.name, err, tt.ok)
 		}
-		if b := tt.c.Append(nil); tt.ok {
+		b := tt.c.Append(nil)
+		if tt.ok {
 			decoded(t, b)
 		} else {
 			checkMalformed(t, b, "%s", tt.name)

@@ -77,7 +77,8 @@ func (c *Command) Append(b []byte) []byte {
 	if c.Restore != nil {
 		kind = kindRestore
 	} else if first := &c.Txns[0]; len(c.Txns) == 1 && first.Once == nil && first.Generation == 0 && first.Who == "" && first.Author == "" {
-		if kind = kindTxn; first.Session != nil {
+		kind = kindTxn
+		if first.Session != nil {
 			kind = kindSessionTxn
 		}
 	}
@@ -237,7 +238,8 @@ func (c *Command) Decode(b []byte) error {
 	}
 	c.Origin = Origin(r.uint64())
 	c.Seq = r.num()
-	if c.Restore = nil; kind == kindRestore {
+	c.Restore = nil
+	if kind == kindRestore {
 		c.resizeTxns(0)
 		c.Restore = r.restore()
 		return c.finishDecode(&r)
@@ -313,7 +315,8 @@ func (r *reader) head(kind byte, t, before *znode.Txn) {
 		r.bad = true
 		return
 	}
-	if t.Generation = 0; flags&txnGeneration != 0 {
+	t.Generation = 0
+	if flags&txnGeneration != 0 {
 		t.Generation = znode.Generation(r.num())
 		r.bad = r.bad || t.Generation == 0
 	}

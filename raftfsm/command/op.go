@@ -192,7 +192,8 @@ func (r *reader) op(op *znode.Op) error {
 		op.Session = r.sessionOp(mode, flags)
 	}
 	if flags&opNumber != 0 {
-		if number := r.num(); op.Kind == znode.Raise || op.Kind == znode.LiftZxid {
+		number := r.num()
+		if op.Kind == znode.Raise || op.Kind == znode.LiftZxid {
 			op.Created = number
 		} else {
 			op.TTL = int64(number)

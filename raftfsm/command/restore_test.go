@@ -48,7 +48,8 @@ func TestRestoreStepRoundTrip(t *testing.T) {
 				t.Errorf("%+v: Decode() of the first %d bytes = %v, want ErrMalformed", s, i, err)
 			}
 		}
-		if got.Release(); got.Restore != nil {
+		got.Release()
+		if got.Restore != nil {
 			t.Errorf("after Release(), Restore = %+v, want nil", got.Restore)
 		}
 	}

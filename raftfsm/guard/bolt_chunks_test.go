@@ -56,7 +56,8 @@ func TestEntriesOfAnySizeMatchTheInMemoryStore(t *testing.T) {
 	db, model := openChunkedBolt(t, path), raft.NewInmemStore()
 	first, next := uint64(1), uint64(1)
 	for step := range 80 {
-		switch middle := first + random.Uint64N(next-first+1); random.IntN(8) {
+		middle := first + random.Uint64N(next-first+1)
+		switch random.IntN(8) {
 		case 0:
 			noError(t, errors.Join(db.DeleteRange(first, middle-1), model.DeleteRange(first, middle-1)))
 			first = middle

@@ -25,7 +25,8 @@ func TestOpenBoltRewritesOnlyTheLastMetaPage(t *testing.T) {
 		noError(t, err)
 		second, err := readMeta(bytes.NewReader(all), int64(size))
 		noError(t, err)
-		if newest = all[:size]; second.txid > first.txid {
+		newest = all[:size]
+		if second.txid > first.txid {
 			newest = all[size : 2*size]
 		}
 		return newest[pageHeaderSize:][:metaOffTxid], all[2*size:], max(first.txid, second.txid)

@@ -248,7 +248,8 @@ func (t *Transport) commitNotice(req *raft.AppendEntriesRequest) *raft.AppendEnt
 	if committed <= t.notifiedCommit {
 		return nil
 	}
-	if t.notifiedCommit = committed; len(req.Entries) == 0 {
+	t.notifiedCommit = committed
+	if len(req.Entries) == 0 {
 		return nil
 	}
 	first := *req

@@ -174,7 +174,8 @@ func (l *Log) add(entries []*raft.Log) (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pending, l.tail = append(l.pending, a), end
-	if l.last = entries[len(entries)-1].Index; l.first == 0 {
+	l.last = entries[len(entries)-1].Index
+	if l.first == 0 {
 		l.first = entries[0].Index
 	}
 	return end.at, nil

@@ -128,7 +128,8 @@ func TestAnEntryKeepsAllItsFieldsAcrossACrash(t *testing.T) {
 			if !e.AppendedAt.Equal(w.AppendedAt) {
 				t.Errorf("after the crash, entry %d has AppendedAt = %v, want %v", w.Index, e.AppendedAt, w.AppendedAt)
 			}
-			if e.AppendedAt = w.AppendedAt; fmt.Sprint(e) != fmt.Sprint(*w) {
+			e.AppendedAt = w.AppendedAt
+			if fmt.Sprint(e) != fmt.Sprint(*w) {
 				t.Errorf("GetLog() = %+v, want %+v", e, *w)
 			}
 		}

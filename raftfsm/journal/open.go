@@ -186,7 +186,8 @@ func (l *Log) loadBounds() (err error) {
 	last, err2 := l.cfg.Below.LastIndex()
 	if n := len(l.pending); n > 0 {
 		oldest, newest := l.pending[0].entries, l.pending[n-1].entries
-		if last = newest[len(newest)-1].Index; first == 0 {
+		last = newest[len(newest)-1].Index
+		if first == 0 {
 			first = oldest[0].Index
 		}
 	}

@@ -179,7 +179,8 @@ func (s *sim) fail(err error) {
 
 // scheduleCrash arranges, with a probability of 1/oneIn, for the process to die within the given number of steps.
 func (s *sim) scheduleCrash(oneIn, steps int) {
-	if s.left = -1; s.rng.IntN(oneIn) == 0 {
+	s.left = -1
+	if s.rng.IntN(oneIn) == 0 {
 		s.left, s.failing = s.rng.IntN(steps), s.rng.IntN(3) == 0
 	}
 }
@@ -188,7 +189,8 @@ func (s *sim) scheduleCrash(oneIn, steps int) {
 func (s *sim) start() {
 	for tries := 1; ; tries++ {
 		var err error
-		if s.left = -1; tries < generations-1 {
+		s.left = -1
+		if tries < generations-1 {
 			s.scheduleCrash(2, 12)
 		}
 		s.log, err = s.open()

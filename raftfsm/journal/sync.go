@@ -55,7 +55,8 @@ func (l *Log) sync(wanted bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.durable = tail; mark {
+	l.durable = tail
+	if mark {
 		l.marked, l.markedAt = next, time.Now()
 	}
 	return nil

@@ -182,7 +182,8 @@ func (o *outbox) run(w io.Writer) error {
 		if err != nil {
 			return err
 		}
-		if spare = nil; cap(out) <= maxIdleBuffer || len(out) > cap(out)/4 {
+		spare = nil
+		if cap(out) <= maxIdleBuffer || len(out) > cap(out)/4 {
 			spare = out[:0]
 		}
 	}

@@ -116,7 +116,8 @@ func TestCloseUnregistersAConnectionFromWrapUrgent(t *testing.T) {
 	}
 	defer l.Close()
 	c, _ := connect(t, l, WrapUrgent)
-	if c.Close(); len(urgent.open) != 0 {
+	c.Close()
+	if len(urgent.open) != 0 {
 		t.Errorf("%d urgent connections remain, want 0", len(urgent.open))
 	}
 }

@@ -62,7 +62,8 @@ func (q *pushQueue) take(batch []*Subscription) int {
 	defer q.mu.Unlock()
 	n := copy(batch, q.queue)
 	clear(q.queue[:n])
-	if q.queue = q.queue[n:]; n == 0 {
+	q.queue = q.queue[n:]
+	if n == 0 {
 		q.queue = nil
 		q.workers--
 	}

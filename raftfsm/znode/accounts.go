@@ -298,7 +298,8 @@ func (m *Machine) changeAccount(op *Op) OpResult {
 		return refused(NodeExists, op.Path, nil)
 	}
 	changed, table := c.applyTo(old, m.now), m.accounts.clone()
-	if table.put(changed); len(changed.Tokens) > MaxAccountTokens || !table.withinLimits() {
+	table.put(changed)
+	if len(changed.Tokens) > MaxAccountTokens || !table.withinLimits() {
 		return refused(QuotaExceeded, op.Path, nil)
 	}
 	if !m.tokensWithinShare(table, changed) {

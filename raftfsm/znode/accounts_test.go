@@ -211,14 +211,17 @@ func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
 	r.changeAs("root", AccountChange{Action: SetUser, User: "ann"})
 	backup := decode(t, encode(t, r.State().Plain()))
 	r.changeAs("root", AccountChange{Action: RemoveUser, User: "ann"})
-	if r.Restore(backup); r.State().Accounts.Get("ann") != nil {
+	r.Restore(backup)
+	if r.State().Accounts.Get("ann") != nil {
 		t.Error("an old backup brought back a removed account")
 	}
-	if r.RestoreWithAccess(backup); r.State().Accounts.Get("ann") == nil {
+	r.RestoreWithAccess(backup)
+	if r.State().Accounts.Get("ann") == nil {
 		t.Error("a restore with access did not bring back the account")
 	}
 	fresh := accountRig(t)
-	if fresh.Restore(backup); fresh.State().Accounts.Get("ann") == nil {
+	fresh.Restore(backup)
+	if fresh.State().Accounts.Get("ann") == nil {
 		t.Error("a cluster without accounts did not get those of the backup")
 	}
 }
@@ -229,7 +232,8 @@ func TestABackupWithAUserACLRequiresVersion8Rules(t *testing.T) {
 	r := accountRig(t)
 	op := create("/a")
 	op.ACL = singleEntryACL(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
-	if r.do(op); r.State().Plain().Rules < Version8Rules {
+	r.do(op)
+	if r.State().Plain().Rules < Version8Rules {
 		t.Errorf("Plain().Rules = %d, want at least %d", r.State().Plain().Rules, Version8Rules)
 	}
 }

@@ -105,7 +105,8 @@ func TestSessionsAndACLs(t *testing.T) {
 			t.Errorf("adding a watch of mode %s with read permission = %s, want ok", mode, code)
 		}
 	}
-	if r.do(CloseSessionOp(key("ann"))); r.has("/e") {
+	r.do(CloseSessionOp(key("ann")))
+	if r.has("/e") {
 		t.Error("the ephemeral still exists after its session was closed")
 	}
 }
@@ -251,7 +252,8 @@ func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 	}
 	plain := s.Plain()
 	to := newRigWithNewestRules(t)
-	if to.Restore(decode(t, encode(t, plain))); to.tree.Get(path("/d")).ACL() != long {
+	to.Restore(decode(t, encode(t, plain)))
+	if to.tree.Get(path("/d")).ACL() != long {
 		t.Error("/d lost its ACL in a restore")
 	}
 	checkDamageIsDetected(t, r.encoded())

@@ -86,7 +86,8 @@ func (n *Znode) preserve(p *Preserved) {
 			extra = *n.extra
 		}
 		extra.aversion, extra.pzxid = p.Aversion, max(extra.pzxid, n.czxid)
-		if n.extra = &extra; extra == (znodeExtra{}) { // The root is plain again; see isPlain.
+		n.extra = &extra
+		if extra == (znodeExtra{}) { // The root is plain again; see isPlain.
 			n.extra = nil
 		}
 	}

@@ -208,7 +208,8 @@ func TestARunOfSiblingsChangesNoResult(t *testing.T) {
 			}
 			p := path(fmt.Sprint(dir, "/", random.IntN(6)))
 			op := CreateOp(p, "", []Mode{Persistent, Container}[random.IntN(2)])
-			if op.Parents = true; together.tree.Get(p) != nil {
+			op.Parents = true
+			if together.tree.Get(p) != nil {
 				op = DeleteOp(p)
 				op.Recursive = random.IntN(8) == 0
 			}

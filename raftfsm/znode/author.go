@@ -32,7 +32,8 @@ func NewAuthor(user string, verified bool, address netip.Addr) Author {
 	}
 	var buf [64]byte
 	b, _ := address.Unmap().WithZone("").AppendBinary(buf[:1]) // AppendBinary never fails.
-	if b[0] = byte(len(b) - 1); user != "" && !verified {
+	b[0] = byte(len(b) - 1)
+	if user != "" && !verified {
 		b[0] |= authorUnverified
 	}
 	if len(b) == 1 && user == "" {

@@ -227,7 +227,8 @@ func (t *znodeBTree) modify(k sortKey, change func(*btreeLeaf) sibling) {
 }
 
 func (n *btreeNode) modify(generation uint64, k sortKey, change func(*btreeLeaf) sibling) sibling {
-	if n.own(generation); n.leaf != nil {
+	n.own(generation)
+	if n.leaf != nil {
 		return change(n.leaf)
 	}
 	b := n.branch
@@ -237,7 +238,8 @@ func (n *btreeNode) modify(generation uint64, k sortKey, change func(*btreeLeaf)
 	before := child.header().count
 	right := child.modify(generation, k, change)
 	growth := child.header().count - before
-	if b.count += growth; child.needsPacking() {
+	b.count += growth
+	if child.needsPacking() {
 		b.unpacked |= 1 << i
 	}
 	if right.btreeNode != (btreeNode{}) {
@@ -256,7 +258,8 @@ func (n *btreeNode) pack(generation uint64) {
 	if !n.needsPacking() {
 		return
 	}
-	if n.own(generation); n.leaf != nil {
+	n.own(generation)
+	if n.leaf != nil {
 		n.leaf.pack()
 		return
 	}
@@ -270,7 +273,8 @@ func (n *btreeNode) pack(generation uint64) {
 
 // modifyLeaves calls change with a private copy of each leaf, in order. change must not add or remove znodes.
 func (n *btreeNode) modifyLeaves(generation uint64, change func(*btreeLeaf)) {
-	if n.own(generation); n.leaf != nil {
+	n.own(generation)
+	if n.leaf != nil {
 		change(n.leaf)
 		return
 	}
@@ -390,7 +394,8 @@ func (b *btreeBranch) mergeIfSmall(i int) {
 	if rightUsed, _ := right.fill(); leftUsed+rightUsed >= limit {
 		return
 	}
-	if left.own(b.generation); left.leaf != nil {
+	left.own(b.generation)
+	if left.leaf != nil {
 		left.leaf.absorb(right.leaf)
 	} else {
 		l, r := left.branch, right.branch

@@ -181,7 +181,8 @@ func (l *btreeLeaf) replace(i int, n *Znode) {
 func (l *btreeLeaf) insert(i int, n *Znode) sibling {
 	l.move(i+1, l, i)
 	l.tags[i] = n.sortKey().tag()
-	if l.setLoose(i, n); n.isPackable() {
+	l.setLoose(i, n)
+	if n.isPackable() {
 		l.changes++
 	}
 	if l.count < maxLeafZnodes {
@@ -250,7 +251,8 @@ func (l *btreeLeaf) load(n *Znode, packed bool) sibling {
 		return right.asSibling()
 	}
 	l.tags[l.count] = n.sortKey().tag()
-	if l.count++; packed {
+	l.count++
+	if packed {
 		l.appendRecord(l.count-1, n)
 	} else {
 		l.setLoose(l.count-1, n)
@@ -270,7 +272,8 @@ func (l *btreeLeaf) pack() {
 			gain = gain || n != &scratch
 		}
 	}
-	if l.changes = 0; !gain && size == len(l.records) {
+	l.changes = 0
+	if !gain && size == len(l.records) {
 		return
 	}
 	old := *l
@@ -288,7 +291,8 @@ func (l *btreeLeaf) updateTrails(update, stored func(*Znode)) {
 	for i := range l.count {
 		*n = *l.at(i, n)
 		before := n.extra
-		switch update(n); {
+		update(n)
+		switch {
 		case n.extra == before:
 		case l.loose(i) == nil && n.isPackable():
 			l.pointers[i] = unsafe.Pointer(n.extra)

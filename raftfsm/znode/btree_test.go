@@ -106,7 +106,8 @@ func TestBTreeMatchesASortedSlice(t *testing.T) {
 		}
 		for step, i := range order {
 			n := randomZnode(i)
-			if change(m, n, rng.IntN(10) < removals); step%200 == 0 {
+			change(m, n, rng.IntN(10) < removals)
+			if step%200 == 0 {
 				m.check(t, keyOf(pathOf(rng.IntN(paths))))
 				copies = append(copies, &btreeModel{m.tree.copy(), slices.Clone(m.znodes)})
 			}
@@ -198,7 +199,8 @@ func TestPackedLeavesUseFewObjectsAndReleaseObsoleteRecords(t *testing.T) {
 		t.Errorf("%d znodes use %d objects, want at most half as many", znodes, objects)
 	}
 	for i := range znodes {
-		switch p := packedPath(i * 7919 % znodes); {
+		p := packedPath(i * 7919 % znodes)
+		switch {
 		case i%2 == 0:
 			r.do(DeleteOp(p))
 		case i%31 == 0: // A parent is a loose copy of a packed znode.

@@ -244,7 +244,8 @@ func (d *decoder) node(newest Zxid) error {
 	if err := d.text(n, dir, &scratch.text); err != nil {
 		return err
 	}
-	if d.stat(n, flag); d.bad != nil {
+	d.stat(n, flag)
+	if d.bad != nil {
 		return d.bad
 	}
 	if reason := checkStat(n, flag, newest); reason != "" {

@@ -216,7 +216,8 @@ func (d *decoder) chunk(at, newest Zxid) (*chunk, error) {
 		return nil, corrupt("the history after zxid %d is invalid", at)
 	}
 	d.aclEvents = d.aclEvents || acls
-	if c.reindex(); c.spending > 0 && d.version < formatRules {
+	c.reindex()
+	if c.spending > 0 && d.version < formatRules {
 		return nil, corrupt("the history after zxid %d requires a newer format version", at)
 	}
 	return c, nil

@@ -87,7 +87,8 @@ func (s *State) Encode(w io.Writer) error {
 	}
 	e.byte(sectionZnodes)
 	for n := range s.Tree.scan() {
-		if e.node(n); e.err != nil {
+		e.node(n)
+		if e.err != nil {
 			return e.err
 		}
 		v.znode(n)
@@ -169,7 +170,8 @@ func (e *encoder) appendData(b []byte, data string) []byte {
 	if len(data) < minDirectBytes {
 		return appendString(b, data)
 	}
-	if e.write(appendNums(b, uint64(len(data)))); e.err == nil {
+	e.write(appendNums(b, uint64(len(data))))
+	if e.err == nil {
 		_, e.err = e.w.WriteString(data)
 	}
 	return b[:0]
@@ -221,7 +223,8 @@ func (e *encoder) node(n *Znode) {
 	if flag&flagModified != 0 {
 		b = appendNums(b, uint64(n.mzxid), uint64(n.mtime), uint64(n.version))
 	}
-	if m := n.extra; flag&flagExtra != 0 {
+	if flag&flagExtra != 0 {
+		m := n.extra
 		b = appendNums(b, uint64(m.pzxid), m.created, m.children, uint64(m.aversion))
 		if m.owner != 0 {
 			b = appendNums(b, uint64(m.owner))

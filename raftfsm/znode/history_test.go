@@ -89,7 +89,8 @@ func TestEventBufferIterationCanStopEarlyAndRestart(t *testing.T) {
 	n := 0
 	for range 2 { // the sequence can be read again
 		for rec := range records {
-			if n++; rec.Zxid == 5 {
+			n++
+			if rec.Zxid == 5 {
 				break
 			}
 		}
@@ -149,9 +150,11 @@ func checkHistory(t testing.TB, h *History) {
 			t.Fatalf("a chunk begins at zxid %d, want %d, where the previous one ends", c.base, at)
 		}
 		records, size, at = records+c.records, size+len(c.b), c.last
-		if again := c; len(c.b) < 2*chunkBytes { // Reindexing a huge chunk is slow.
+		if len(c.b) < 2*chunkBytes { // Reindexing a huge chunk is slow.
+			again := c
 			again.seekPoints = nil
-			if again.reindex(); !slices.Equal(again.seekPoints, c.seekPoints) || again.last != c.last || again.records != c.records {
+			again.reindex()
+			if !slices.Equal(again.seekPoints, c.seekPoints) || again.last != c.last || again.records != c.records {
 				t.Fatalf("a chunk has the seek points %v, last zxid %d and %d records, but reindexing gives %v, %d and %d",
 					c.seekPoints, c.last, c.records, again.seekPoints, again.last, again.records)
 			}

@@ -155,7 +155,8 @@ func (b *ImportBuilder) Add(z *ImportedZnode) error {
 		b.state.Sessions.addEphemeral(extra.owner, z.Path)
 	}
 	if z.Container {
-		if extra.ttl = isContainer; z.Created > 0 {
+		extra.ttl = isContainer
+		if z.Created > 0 {
 			extra.noteIfEmptied(b.now)
 		}
 	}

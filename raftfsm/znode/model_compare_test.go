@@ -183,7 +183,8 @@ func compareSessions(t *rapid.T, s *Sessions, model *naiveModel) {
 	at := 0
 	for _, p := range samplePaths() {
 		for w := range s.WatchesAt(path(p)) {
-			if at++; w.Path.String() != p || !watches[modelWatch{int64(w.Owner), p, w.Mode.String()}] {
+			at++
+			if w.Path.String() != p || !watches[modelWatch{int64(w.Owner), p, w.Mode.String()}] {
 				t.Fatalf("WatchesAt(%s) yields the unexpected watch %+v", p, w)
 			}
 		}

@@ -29,7 +29,8 @@ func requestText(txn *Txn) string {
 		if op.Kind == OpenSession {
 			s.Key, s.Seal = SessionKey{}, Seal{}
 		}
-		if op.Session = nil; len(op.If) == 0 {
+		op.Session = nil
+		if len(op.If) == 0 {
 			op.If = nil
 		}
 		fmt.Fprintf(&b, "%#v %#v;", op, s)

@@ -59,7 +59,8 @@ func drawCreateOrPut(t *rapid.T, model *naiveModel, p, data string, session bool
 // drawSetACL draws another ACL for a znode, mostly at the aversion that it has.
 func drawSetACL(t *rapid.T, model *naiveModel, p string) Op {
 	op := SetACLOp(path(p), drawACL(t))
-	if n := model.nodes[p]; rapid.Bool().Draw(t, "tagged") {
+	n := model.nodes[p]
+	if rapid.Bool().Draw(t, "tagged") {
 		op.If = []Tag{{n.aversion + int64(rapid.SampledFrom([]int{0, 0, 1}).Draw(t, "off")), Zxid(n.czxid)}}
 	}
 	return op
@@ -136,7 +137,8 @@ func drawOnce(t *rapid.T, past []*Txn, txn *Txn) *Txn {
 		txn.Once = NewOnce(fmt.Sprint(len(past)), txn)
 	case what < 6 && len(past) > 0:
 		again := *past[len(past)-1-rapid.IntRange(0, min(len(past)-1, 20)).Draw(t, "ago")]
-		if s := again.Ops[0].Session; again.Ops[0].Kind == OpenSession {
+		s := again.Ops[0].Session
+		if again.Ops[0].Kind == OpenSession {
 			again.Ops = []Op{OpenSessionOp(drawKey(t), s.Timeout)} // Each retry has a new session ID.
 		}
 		txn = &again

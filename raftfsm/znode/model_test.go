@@ -305,7 +305,8 @@ func (t *naiveModel) create(op Op) modelResult {
 		if r := t.createAll(above, modelACL(op.ACL)); r.code != "ok" {
 			return r
 		}
-		if n := t.nodes[above]; !parentExisted && op.Kind == Put && sequential {
+		n := t.nodes[above]
+		if !parentExisted && op.Kind == Put && sequential {
 			n.kind = "container"
 			t.nodes[above] = n
 		}

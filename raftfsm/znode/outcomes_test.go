@@ -79,7 +79,8 @@ func TestRejectionsAreStoredAndReplayed(t *testing.T) {
 	for _, txn := range []*Txn{transaction([]Op{create("/no/way")}), sessionTxn("ann", create("/x"))} {
 		first := r.applyOnce("for "+txn.Ops[0].Path.String(), txn)
 		again := r.Apply(txn)
-		if r.wantReplay(first, again, r.encoded()); again.Ops[0].Path != first.Ops[0].Path || again.Code == OK {
+		r.wantReplay(first, again, r.encoded())
+		if again.Ops[0].Path != first.Ops[0].Path || again.Code == OK {
 			t.Errorf("the replay = %s at %s, want a rejection at %s", again.Code, again.Ops[0].Path, first.Ops[0].Path)
 		}
 	}

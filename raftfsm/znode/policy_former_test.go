@@ -60,7 +60,8 @@ func TestFormerPoliciesAgreeWithTheStatesThatHadThem(t *testing.T) {
 			}
 		}
 	}
-	if now.Versions.policies = nil; now.Digest() == r.Digest() {
+	now.Versions.policies = nil
+	if now.Digest() == r.Digest() {
 		t.Error("the digest does not cover the former policies")
 	}
 }

@@ -127,7 +127,8 @@ func (q *quotaModel) write() {
 		q.outcomes["reserve"]++
 	case got.Code == QuotaExceeded && got.Ops[got.Failed].Limit == SizeLimit:
 		// Watches that the transaction fires are removed after the check, so they still count.
-		if after.Sessions = before.Sessions; naiveSize(after) <= max(naiveSize(before), before.Settings.QuotaBytes) {
+		after.Sessions = before.Sessions
+		if naiveSize(after) <= max(naiveSize(before), before.Settings.QuotaBytes) {
 			q.Fatalf("%+v was rejected although it fits: it takes the state from %d to %d bytes, and the limit is %d", txn.Ops, naiveSize(before), naiveSize(after), before.Settings.QuotaBytes)
 		}
 		q.outcomes["size"]++
@@ -205,7 +206,8 @@ func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 				q.doInSession(q.session, AddWatchOp(q.path(), ExistsWatch))
 			case n < 19: // A restart.
 				digest := q.Digest()
-				if q.Machine = FromState(decode(t, q.encoded())); q.Digest() != digest {
+				q.Machine = FromState(decode(t, q.encoded()))
+				if q.Digest() != digest {
 					t.Fatalf("seed %d: the digest changed in a snapshot", seed)
 				}
 			case n < 21:

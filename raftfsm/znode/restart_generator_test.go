@@ -221,7 +221,8 @@ func (g *txnGenerator) op() Op {
 func (g *txnGenerator) batch() (ops []Op) {
 	dir, preserved, action := g.path(), g.preserved(), g.rng.IntN(4)
 	for _, name := range []string{"a", "b", "cc", "long-name"} {
-		switch p := dir.Child(name); action {
+		p := dir.Child(name)
+		switch action {
 		case 0:
 			op := LoadOp(p, "imported", Persistent, 0, true)
 			op.Preserved = preserved

@@ -18,7 +18,8 @@ func TestZxidsAfterARestoreExceedAllThatWereIssued(t *testing.T) {
 		r := newRig(t)
 		r.SetRules(NewestRules)
 		now += 1 + rng.Int64N(5000)
-		if r.at(now); backups != nil {
+		r.at(now)
+		if backups != nil {
 			r.Restore(pick(rng, backups...))
 			if r.Zxid() <= highest || r.Zxid() >= 1<<53 {
 				t.Fatalf("the restore continues at zxid %d, want it above the highest issued zxid, %d, and below 2^53", r.Zxid(), highest)
@@ -26,7 +27,8 @@ func TestZxidsAfterARestoreExceedAllThatWereIssued(t *testing.T) {
 		}
 		for i := range rng.IntN(20) {
 			now += rng.Int64N(2)
-			if r.at(now).do(put("/a", "x")); i%7 == 0 {
+			r.at(now).do(put("/a", "x"))
+			if i%7 == 0 {
 				backups = append(backups, r.State())
 			}
 		}

@@ -130,7 +130,8 @@ func TestGenerationsArePartOfTheState(t *testing.T) {
 	}
 	checkDamageIsDetected(t, r.encoded())
 	got.takeovers++
-	if s.Sessions.update(&got); s.Digest() == r.Digest() {
+	s.Sessions.update(&got)
+	if s.Digest() == r.Digest() {
 		t.Error("the digest does not cover the generation")
 	}
 }

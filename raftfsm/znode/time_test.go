@@ -139,7 +139,8 @@ func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
 			for i, step := range append([]clockStep{{}, {}}, tt.steps...) {
 				now += 4 * second
 				r.at(now + wrongBy)
-				if now += step.slept; step != (clockStep{0, wrongBy}) {
+				now += step.slept
+				if step != (clockStep{0, wrongBy}) {
 					wrongBy = step.wrongBy
 					r.CorrectTime(now + wrongBy)
 				}

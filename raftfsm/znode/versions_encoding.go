@@ -247,7 +247,8 @@ func (d *versionsDecoder) author(index uint64) Author {
 		d.check(a.Validate() == nil, Root, "has a malformed author")
 		d.authors = append(d.authors, a)
 	}
-	if d.check(index < uint64(len(d.authors)), Root, "refers to an unknown author"); d.bad != nil {
+	d.check(index < uint64(len(d.authors)), Root, "refers to an unknown author")
+	if d.bad != nil {
 		return ""
 	}
 	return d.authors[index]

@@ -127,7 +127,8 @@ func (m *pastModel) useQueue() {
 	enqueue.Parents = true
 	m.apply(transaction([]Op{enqueue}))
 	for item := range m.bare.State().Tree.Children(path("/b"), "q-") {
-		switch claim := item.Path().Child("taken"); m.rng.IntN(3) {
+		claim := item.Path().Child("taken")
+		switch m.rng.IntN(3) {
 		case 0:
 			m.apply(transaction([]Op{DeleteOp(item.Path())}))
 		case 1:
@@ -229,7 +230,8 @@ func (m *pastModel) checkRead(s *State) {
 		if n.NumChildren() != children && (n.NumChildren() != -1 || scope.Depth < 0) {
 			m.Fatalf("%s has %d children at %+v, want %d", name, n.NumChildren(), at, children)
 		}
-		if got[name] = describeVersion(n); scope.NamesOnly && name != p.String() && want[name] != "" {
+		got[name] = describeVersion(n)
+		if scope.NamesOnly && name != p.String() && want[name] != "" {
 			got[name] = want[name]
 		}
 	}
@@ -312,7 +314,8 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 	if consumed == 0 {
 		t.Error("no queue item was consumed")
 	}
-	if t.Logf("%d reads were exact and %d were rejected", exact, rejected); exact < rejected/2 || rejected == 0 {
+	t.Logf("%d reads were exact and %d were rejected", exact, rejected)
+	if exact < rejected/2 || rejected == 0 {
 		t.Errorf("%d reads were exact and %d were rejected, want some rejected reads and at least half as many exact ones", exact, rejected)
 	}
 }

@@ -193,7 +193,8 @@ const maxOldestAttempts = 8
 // -1 if they are no longer known.
 func (s *State) Past(p Path, at At, scope Scope) (*Tree, error) {
 	r := pastReader{state: s, at: at, scope: scope, tree: newTree()}
-	if r.read(p); !r.failed {
+	r.read(p)
+	if !r.failed {
 		return r.tree, nil
 	}
 	if r.uncertain != nil {
@@ -203,7 +204,8 @@ func (s *State) Past(p Path, at At, scope Scope) (*Tree, error) {
 	for range maxOldestAttempts {
 		oldest := r.needed
 		r = pastReader{state: s, at: AtZxid(oldest.Zxid), scope: scope, needed: oldest}
-		if r.read(p); !r.failed {
+		r.read(p)
+		if !r.failed {
 			return nil, &ExpiredError{oldest}
 		}
 	}
@@ -268,7 +270,8 @@ func (r *pastReader) read(p Path) {
 		r.failed, r.needed = true, Moment{s.Zxid, s.Time}
 		return
 	}
-	if r.require(s.Versions.since); r.failed {
+	r.require(s.Versions.since)
+	if r.failed {
 		return
 	}
 	top, remembered := s.Timeline(p)
@@ -323,7 +326,8 @@ func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
 	}
 	if depth == 0 { // The number of children is not worth failing for.
 		counter := pastReader{state: r.state, at: r.at}
-		if children = counter.visitChildren(t, 0, true); counter.failed {
+		children = counter.visitChildren(t, 0, true)
+		if counter.failed {
 			children = -1
 		}
 	}

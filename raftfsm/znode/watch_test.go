@@ -501,7 +501,8 @@ func TestSpentWatchesAreBounded(t *testing.T) {
 	}
 	r.doInSession("ann", HeardOp(r.Zxid()))
 	r.doInSession("ann", watch("/a", DataWatch))
-	if r.wantCounts(); r.sessions.spent.Len() != 0 {
+	r.wantCounts()
+	if r.sessions.spent.Len() != 0 {
 		t.Errorf("%d spent watches remain after they were acknowledged, want 0", r.sessions.spent.Len())
 	}
 }

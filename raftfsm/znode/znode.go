@@ -115,7 +115,8 @@ func (n *Znode) Stat() Stat {
 		Version: n.version, Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.czxid, Ctime: n.ctime, Mtime: n.mtime,
 		DataLength: int64(len(n.text)) - int64(n.pathLen),
 	}
-	if m := n.extra; !n.isPlain() {
+	if !n.isPlain() {
+		m := n.extra
 		s.Pzxid, s.Cversion, s.Aversion, s.NumChildren = m.pzxid, n.Cversion(), m.aversion, int64(m.children)
 		s.EphemeralOwner = m.owner.String()
 	}

@@ -163,7 +163,8 @@ func (l *Log) flush() error {
 		err = errors.New("the destination is too slow")
 	}
 
-	if l.spare = lines; cap(lines) > maxReusedBytes {
+	l.spare = lines
+	if cap(lines) > maxReusedBytes {
 		l.spare = nil
 	}
 	return err

@@ -36,7 +36,8 @@ func (d *destination) Write(b []byte) (int, error) {
 	defer d.mu.Unlock()
 	n := min(len(b), d.free)
 	d.text.Write(b[:n])
-	if d.free -= n; n < len(b) {
+	d.free -= n
+	if n < len(b) {
 		return n, errors.New("no space left")
 	}
 	return n, nil
@@ -120,7 +121,8 @@ func TestCloseGivesUpOnAStuckDestination(t *testing.T) {
 		log := audit.New(audit.Config{Destination: d, Logger: discard})
 		log.Record(audit.Record{Op: "stuck"})
 		begun := time.Now()
-		if log.Close(); time.Since(begun) > 5*time.Second {
+		log.Close()
+		if time.Since(begun) > 5*time.Second {
 			t.Errorf("Close took %v, want at most 5s", time.Since(begun))
 		}
 	})

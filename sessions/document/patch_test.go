@@ -231,9 +231,11 @@ func TestTwoPatchesMergeOrConflict(t *testing.T) {
 		if errors.As(err, new(*ConflictError)) {
 			conflicts++
 			want = first
-		} else if merges++; err != nil || !mergeable {
+		} else if err != nil || !mergeable {
 			t.Fatalf("from %s, the patch to %s after that to %s gives %s (%v, overlapping: %t, mergeable: %t), want a conflict or, if mergeable, a merge",
 				text(base), text(second), text(first), readJSON(m), err, overlaps, mergeable)
+		} else {
+			merges++
 		}
 		if len(base) > 0 {
 			want.(map[string]any)["kept"] = 1

@@ -91,7 +91,8 @@ func TestCloseStalledSeesOutputThatWaitsForFlowControl(t *testing.T) {
 				c.BeginSend()
 				go table.CloseStalled(t.Context(), 2*time.Second)
 				for range 3 {
-					if time.Sleep(time.Second); tt.writes {
+					time.Sleep(time.Second)
+					if tt.writes {
 						c.Write([]byte("x"))
 					}
 				}

@@ -31,7 +31,9 @@ type oneShotListener struct {
 }
 
 func (l *oneShotListener) Accept() (c net.Conn, err error) {
-	if c, l.next = l.next, nil; c == nil {
+	c = l.next
+	l.next = nil
+	if c == nil {
 		return nil, net.ErrClosed
 	}
 	return c, nil
@@ -108,7 +110,8 @@ func TestAHeavyClientBehindAProxyCannotTakeTheHeadroom(t *testing.T) {
 	hog := open(table, "hog")
 	for range 1000 {
 		c := connect(table, address(1))
-		if c.Busy(); c.Assign(hog) != nil {
+		c.Busy()
+		if c.Assign(hog) != nil {
 			c.Close()
 		}
 	}

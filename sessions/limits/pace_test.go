@@ -26,7 +26,8 @@ func TestAPacedLoopYieldsLessOftenOnABusyMember(t *testing.T) {
 	var pacer Pacer
 	yields := 0
 	for range clients {
-		if pacer.Step(); pacer.started == 0 {
+		pacer.Step()
+		if pacer.started == 0 {
 			yields++
 		}
 	}

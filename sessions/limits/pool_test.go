@@ -228,7 +228,8 @@ func TestRandomOperationsKeepTheCountsExact(t *testing.T) {
 			claims[i].Release(Bytes, n)
 			held[i] -= min(n, held[i])
 		case claims[i].TryAcquire(Bytes, n):
-			if held[i] += n; used+n > limit && 2*(byClient[i%clients]+n) > heaviest {
+			held[i] += n
+			if used+n > limit && 2*(byClient[i%clients]+n) > heaviest {
 				t.Fatalf("step %d: a client with %d units got %d more from the headroom, want a total of at most half of the heaviest client's %d", step, byClient[i%clients], n, heaviest)
 			}
 		case used+n <= limit:

@@ -112,7 +112,8 @@ func (id *Identity) add(c credential) error {
 	next.logins = slices.DeleteFunc(slices.Clone(id.logins), func(old credential) bool {
 		return old.user == c.user && old.password == c.password && (c.role != roleToken || old.role == roleToken && old.token.Hash == c.token.Hash)
 	})
-	switch at := slices.IndexFunc(id.logins, func(old credential) bool { return old.user == c.user }); {
+	at := slices.IndexFunc(id.logins, func(old credential) bool { return old.user == c.user })
+	switch {
 	case len(next.logins) == MaxLogins:
 		return &Error{Detail: fmt.Sprintf("a connection can have at most %d logins", MaxLogins)}
 	case c.isSuperuser():

@@ -150,7 +150,8 @@ func (c *credential) knownUser() string {
 
 // matcher returns the function that compares a password with the hash of c.
 func (a *Authenticator) matcher(c *credential) func(hash, password string) bool {
-	switch user := c.user; c.role {
+	user := c.user
+	switch c.role {
 	case roleSuperuser:
 		return func(digest, password string) bool { return equal(digest, acl.DigestOf(user, password).Name) }
 	case roleMember:

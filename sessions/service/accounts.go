@@ -159,7 +159,8 @@ func (s *Service) CreateToken(ctx context.Context, c *Caller, user, label string
 	if _, err := s.authorizeAccountChange(ctx, c, &change, true); err != nil {
 		return nil, err
 	}
-	if change.Token.Created = time.Now().UnixMilli(); ttl != 0 {
+	change.Token.Created = time.Now().UnixMilli()
+	if ttl != 0 {
 		change.Token.Expires = change.Token.Created + ttl.Milliseconds()
 	}
 	res, err := s.changeAccount(ctx, c, &change)

@@ -119,7 +119,8 @@ func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err e
 		name, path := describeOp(&r, &ops[i], applied)
 		r.Ops, r.Paths = append(r.Ops, name), append(r.Paths, path)
 	}
-	if r.Op = "txn"; len(ops) == 1 {
+	r.Op = "txn"
+	if len(ops) == 1 {
 		r.Op, r.Ops = r.Ops[0], nil
 		if r.Paths[0] == "" {
 			r.Paths = nil

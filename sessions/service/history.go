@@ -147,7 +147,8 @@ func (v View) Changes(path znode.Path, q ChangesQuery) (changes []znode.Change, 
 	}
 	l := changeLister{view: v, query: q}
 	last := t.Last().Znode
-	if l.visit(t, 0); len(l.found) == 0 || q.Recursive || q.Deleted {
+	l.visit(t, 0)
+	if len(l.found) == 0 || q.Recursive || q.Deleted {
 		if err := v.requireACL(last, acl.Read); err != nil {
 			return nil, nil, err
 		}

@@ -66,7 +66,8 @@ func (s *Service) EndSessions(ctx context.Context, c *Caller, f SessionFilter) (
 	for deadline := time.Now().Add(MaxKillTime); len(owners) > 0 && time.Now().Before(deadline); {
 		size := killGroupSize(v.state.Sessions, owners)
 		n, err := s.killGroup(ctx, c, owners[:size])
-		if killed += n; err != nil {
+		killed += n
+		if err != nil {
 			return killed, len(owners) - n, partlyKilled(err, killed)
 		}
 		owners = owners[size:]

@@ -421,7 +421,8 @@ func runMatrix(t *testing.T, fault memberFault, role string, secure bool) {
 	// Each change immediately precedes its cell, so that a lagging member has not received it. The cells start at different
 	// times, so some meet a member that still believes in its leader, and others meet one that does not.
 	for _, c := range cells {
-		if zxid := commit(c.change()...); !c.waits {
+		zxid := commit(c.change()...)
+		if !c.waits {
 			c.start(zxid)
 			running = append(running, c)
 		}

@@ -43,7 +43,8 @@ func startBuggyClient(t *testing.T, b bug, workers int, m *harness.Member) (stop
 	}
 	stop = sync.OnceFunc(func() {
 		_ = cmd.Process.Kill() // Wait reports a process that has already exited.
-		if _ = cmd.Wait(); cmd.ProcessState.Exited() {
+		_ = cmd.Wait()
+		if cmd.ProcessState.Exited() {
 			t.Errorf("the buggy client exited early with status %d", cmd.ProcessState.ExitCode())
 		}
 	})

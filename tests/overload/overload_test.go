@@ -228,7 +228,8 @@ func restartAndCleanUp(t *testing.T, m *harness.Member, s scale) {
 		t.Errorf("the restart used %d MiB, but the cap is %d MiB", peak()>>20, s.memory>>20)
 	}
 	out, status := holt(t, []string{m.URL}, "status")
-	if t.Logf("the restart used %d MiB", peak()>>20); status != 1 || !strings.Contains(out, "the state is full") {
+	t.Logf("the restart used %d MiB", peak()>>20)
+	if status != 1 || !strings.Contains(out, "the state is full") {
 		t.Errorf("holt status exited with status %d, want 1 and a report that the state is full:\n%s", status, out)
 	}
 	data := []byte(megabyte[:300<<10])

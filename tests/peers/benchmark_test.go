@@ -52,7 +52,8 @@ func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
 	workload := b.report.AddTable("table").AddWorkload("workload", "metric")
 	var order []string
 	measure := func(target *target) (report.Measurement, error) {
-		if order = append(order, target.name); target.service == baselineService {
+		order = append(order, target.name)
+		if target.service == baselineService {
 			return report.Measurement{}, errors.New("broken")
 		}
 		return measured(1), nil

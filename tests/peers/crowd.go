@@ -62,7 +62,8 @@ type crowdCounts struct{ Connected, Disconnects, Expired, Notifications int64 }
 func (b *benchmark) startCrowd(t *target) (*crowd, error) {
 	c, share := &crowd{size: b.hugeConnections}, crowdShare{Znodes: b.hugeZnodes}
 	for _, m := range t.members {
-		if share.Addrs = append(share.Addrs, m.clientAddr); t.secondPort {
+		share.Addrs = append(share.Addrs, m.clientAddr)
+		if t.secondPort {
 			share.Addrs[len(share.Addrs)-1] = m.secondAddr
 		}
 	}

@@ -63,7 +63,8 @@ func (b *benchmark) hugeSuite() {
 		t := b.targetFor(setup{huge: true}, s)
 		for _, step := range steps {
 			m, err := probe{step.workload, t, step.measure}.run()
-			if b.record(step.workload, s.name, m, err); err != nil {
+			b.record(step.workload, s.name, m, err)
+			if err != nil {
 				break
 			}
 		}

@@ -61,7 +61,8 @@ func (b *benchmark) treeWriteSuite() {
 	}
 	for pending := slices.Clone(cycles); len(pending) > 0; {
 		for _, c := range pending {
-			if c.runSlice(); c.finished {
+			c.runSlice()
+			if c.finished {
 				b.record(c.workload, c.target.name, c.outcome, c.err)
 			}
 		}

@@ -54,7 +54,8 @@ func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 	for n := range periods {
 		switch n % killEvery {
 		case 1: // the calls of this period race with the election if the victim is the leader
-			if down = c.Leader(); n/killEvery%2 == 1 {
+			down = c.Leader()
+			if n/killEvery%2 == 1 {
 				down = c.Followers()[0]
 			}
 			down.Kill()

@@ -34,7 +34,8 @@ func TestTheGoClientAvoidsAFrozenMemberAfterOneWrite(t *testing.T) {
 			attempts.Add(1)
 		}
 	}})
-	if _, err := cl.Put(ctx, "/n", nil, client.Any()); attempts.Swap(0) == 0 {
+	_, err = cl.Put(ctx, "/n", nil, client.Any())
+	if attempts.Swap(0) == 0 {
 		t.Fatalf("the first write did not try the frozen member (error: %v)", err)
 	}
 	if _, err := cl.Put(ctx, "/n", nil, client.Any()); err != nil || attempts.Load() > 0 {

@@ -94,7 +94,8 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 		if err != nil {
 			t.Fatalf("a request for the host %s failed: %v, want status 200", host, err)
 		}
-		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
 			t.Errorf("a request for the host %s returned %s, want 200", host, resp.Status)
 		}
 	}

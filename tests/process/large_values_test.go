@@ -75,7 +75,8 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	for m, err := range writer.Watch(ctx, client.WatchOptions{Paths: []string{"/v"}, Recursive: true, Data: true, Since: &start.Zxid}) {
 		must(err)
 		for _, e := range m.Events {
-			if seen++; !bytes.Equal(e.Data, values[e.Path]) {
+			seen++
+			if !bytes.Equal(e.Data, values[e.Path]) {
 				t.Fatalf("the event for %s has %d bytes that differ from the value that was written", e.Path, len(e.Data))
 			}
 		}

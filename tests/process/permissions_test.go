@@ -183,7 +183,8 @@ func (c *closedCluster) prepare(t *testing.T, given fixture, perms string, atRoo
 	if given == givenQueue {
 		for i := range 4 {
 			item := fmt.Sprintf("%s/item-%010d", p, i)
-			if ops = append(ops, create(item, "job", perms)); i < 3 {
+			ops = append(ops, create(item, "job", perms))
+			if i < 3 {
 				ops = append(ops, client.DeleteOp(item, client.Any()))
 			}
 		}

@@ -115,7 +115,8 @@ func tree(_ *load, ctx context.Context, c *client.Client, index int) error {
 			n++
 		}
 	}
-	if _ = t.Close(); !errors.Is(err, io.EOF) {
+	_ = t.Close()
+	if !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: the export was interrupted: %w", context.DeadlineExceeded, err)
 	}
 	if n != largeTree+1 {
@@ -170,7 +171,8 @@ func pipeline(_ *load, ctx context.Context, c *client.Client, _ int) error {
 		if err != nil {
 			return err
 		}
-		if n++; string(r.Code) != "ok" && r.Code != client.Throttled {
+		n++
+		if string(r.Code) != "ok" && r.Code != client.Throttled {
 			return fmt.Errorf("line %d of a pipeline: %s", n, bytes.TrimSpace(r.Text))
 		}
 	}

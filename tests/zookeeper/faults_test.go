@@ -189,7 +189,8 @@ func (w *worker) run(ctx context.Context) error {
 }
 
 func (w *worker) resetPatience() {
-	if w.client.patience = minPatience; w.patient {
+	w.client.patience = minPatience
+	if w.patient {
 		w.client.patience = zktest.Patience
 	}
 }

@@ -106,7 +106,8 @@ func readTruth(t *testing.T, c *zktest.Cluster) *properties.Truth {
 		for _, e := range body.Events {
 			record.Events = append(record.Events, znode.Event{Type: types[e.Type], Path: znode.MustPath(e.Path)})
 		}
-		if records = append(records, record); body.Events[0].Path == lastPath {
+		records = append(records, record)
+		if body.Events[0].Path == lastPath {
 			truth, err := properties.NewTruth(records, record.Zxid, nil)
 			check(t, err)
 			return truth
@@ -309,7 +310,9 @@ func registerOperations(w *worker, origin time.Time) (ops []porcupine.Operation)
 			}
 			if answered {
 				res := registerResult(&responses[i].result)
-				if end, out.rejected = responses[i].at, res.stat == nil; !out.rejected {
+				end = responses[i].at
+				out.rejected = res.stat == nil
+				if !out.rejected {
 					out.register = register{string(res.data), res.stat.version}
 				}
 			}

@@ -142,7 +142,8 @@ func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 	}
 	for first := 0; first < partitions; first += each {
 		send(multiOf(opMulti, 2*each, func(i int) rawRequest {
-			if path := lock(first + i/2); i%2 == 0 {
+			path := lock(first + i/2)
+			if i%2 == 0 {
 				return rawRequest{op: opCreate, path: path[:strings.LastIndex(path, "/")], perms: permAll}
 			}
 			return rawRequest{op: opCreate, path: lock(first + i/2), perms: permAll, argument: flagEphemeral}

@@ -95,7 +95,8 @@ func runLiveSequences(t *testing.T, addrs []string, firstSeed, n uint64) (client
 			}
 		})
 	}
-	if running.Wait(); t.Failed() {
+	running.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 	return clients

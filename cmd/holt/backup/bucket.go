@@ -122,7 +122,8 @@ func expectedRegion(err error) string {
 // OpenObject returns the store and the name of the object that an s3:// URL names.
 func OpenObject(url string) (store Store, name string, err error) {
 	slash := strings.LastIndexByte(url, '/')
-	if store, err = openBucket(url[:max(slash, len(bucketScheme))]); slash < len(bucketScheme) || slash == len(url)-1 {
+	store, err = openBucket(url[:max(slash, len(bucketScheme))])
+	if slash < len(bucketScheme) || slash == len(url)-1 {
 		return nil, "", errors.New("the URL must name an object, as in s3://BUCKET/PREFIX/NAME; 'holt snapshot ls' lists the backups under a prefix")
 	}
 	return store, url[slash+1:], err
@@ -298,7 +299,8 @@ func (d *download) open() error {
 
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
-	if d.offset += int64(n); n > 0 {
+	d.offset += int64(n)
+	if n > 0 {
 		d.resumes = 0
 	}
 	switch {

@@ -122,7 +122,8 @@ func (c *conn) readHeader() (length int, last bool, err error) {
 			continue // neither Content-Length nor Connection
 		}
 		name, value, _ := bytes.Cut(line, []byte(":"))
-		switch value = bytes.TrimSpace(value); {
+		value = bytes.TrimSpace(value)
+		switch {
 		case bytes.EqualFold(name, []byte("Content-Length")):
 			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
 				return 0, false, fmt.Errorf("invalid Content-Length: %.40q", value)

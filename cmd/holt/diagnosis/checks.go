@@ -121,7 +121,8 @@ func publish(findings []finding, detailed bool) []wire.Finding {
 		if detailed && f.detail != "" {
 			f.Summary += ": " + f.detail
 		}
-		if f.Since = f.Since.UTC().Truncate(time.Second); detailed || !f.private {
+		f.Since = f.Since.UTC().Truncate(time.Second)
+		if detailed || !f.private {
 			visible = append(visible, f.Finding)
 		}
 	}

@@ -95,7 +95,8 @@ func checkThrottling(e *Examination, r *reporter) {
 		}
 		f := r.add(wire.Warning, m.Name, "%s has rejected %s because a client uses too much of it", m.Name, plural.Count(t.Rejections, "request")).
 			advise("find the client with 'holt top --discover', then stop or fix it")
-		if f.Since = m.localTime(t.Since); len(t.Clients) > 0 {
+		f.Since = m.localTime(t.Since)
+		if len(t.Clients) > 0 {
 			f.detail = "mostly those of " + list(t.Clients)
 		}
 	}

@@ -260,7 +260,8 @@ func TestADoctorThatStopsLeavesNoCallerWaiting(t *testing.T) {
 		stop() // The Doctor is pausing after that examination.
 		limited, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 		defer cancel()
-		if doctor.Diagnose(limited, true); limited.Err() != nil {
+		doctor.Diagnose(limited, true)
+		if limited.Err() != nil {
 			c.t.Error("Diagnose waited until its deadline, want it to return once the Doctor has stopped")
 		}
 	})

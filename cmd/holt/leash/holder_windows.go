@@ -48,7 +48,8 @@ func Start(c *Command) (*Process, error) {
 		return nil, &NotRun{Status: 126, Why: "cannot supervise the command: " + err.Error()}
 	}
 	go func() {
-		if err := cmd.Wait(); cmd.ProcessState == nil {
+		err := cmd.Wait()
+		if cmd.ProcessState == nil {
 			p.err = err
 		} else {
 			p.result.Status = cmd.ProcessState.ExitCode()

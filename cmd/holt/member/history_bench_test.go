@@ -149,7 +149,8 @@ func serveSlices(b *testing.B, znodeCount string) {
 					if r.Method == http.MethodPut {
 						r.Body, r.ContentLength = io.NopCloser(strings.NewReader(value)), int64(len(value))
 					}
-					if handler.ServeHTTP(w, &r); w.Code >= 300 {
+					handler.ServeHTTP(w, &r)
+					if w.Code >= 300 {
 						b.Errorf("status %d: %s, want a successful response", w.Code, w.Body)
 						return
 					}

@@ -92,7 +92,9 @@ func (m *member) warnIfUnauthenticated() {
 		return
 	}
 	for _, port := range [][2]string{{"http", m.cfg.HTTPAddr}, {"zookeeper", m.cfg.ZooKeeperAddr}} {
-		if protocol, addr := port[0], port[1]; addr != "" && !isLoopback(addr) {
+		protocol := port[0]
+		addr := port[1]
+		if addr != "" && !isLoopback(addr) {
 			m.log.Warn("any client that can reach this address has full access: neither HOLT_SUPER nor HOLT_USERS_FILE is set", protocol, addr)
 		}
 	}

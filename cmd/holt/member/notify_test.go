@@ -68,7 +68,8 @@ func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 			return len(slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s != what }))
 		}
 		for count("WATCHDOG=1") < 2 || count("READY=1") < 1 || !slices.Contains(all, "STATUS=leads") {
-			if all = append(all, nextNotification(t, m, "two pings, READY=1 and STATUS=leads", all...)); count("WATCHDOG=1") > 200 {
+			all = append(all, nextNotification(t, m, "two pings, READY=1 and STATUS=leads", all...))
+			if count("WATCHDOG=1") > 200 {
 				t.Fatalf("with the socket %s, the notifications are %q, want READY=1 and STATUS=leads among them", name, all)
 			}
 		}

@@ -15,7 +15,8 @@ import (
 // address or localhost with 421. It still exits with status 0 after SIGTERM.
 func TestProfilesAreOptInAndRequireALocalHostHeader(t *testing.T) {
 	off := processtest.Serve(t, "")
-	if off.Ready(); strings.Contains(off.Output(), "pprof") {
+	off.Ready()
+	if strings.Contains(off.Output(), "pprof") {
 		t.Errorf("without HOLT_PPROF_ADDR, the log mentions pprof, want no profiling listener:\n%s", off.Output())
 	}
 	s := processtest.Serve(t, "", "HOLT_PPROF_ADDR=127.0.0.1:0")

@@ -144,7 +144,8 @@ func (r *registration) pending() (*wire.NewMember, error) {
 		addr = known.RaftAddr
 	}
 	if _, host, _ := strings.Cut(url, "://"); host == "" || setting.Unspecified(host) {
-		if url = known.URL; r.https {
+		url = known.URL
+		if r.https {
 			url = strings.Replace(url, "http://", "https://", 1)
 		}
 	}

@@ -88,7 +88,8 @@ func TestAJoiningMemberRegistersUntilItIsListed(t *testing.T) {
 		if r.URL.Path == "/readyz" { // After a refusal, the client checks that a member responds.
 			return
 		}
-		if requests++; r.Method != http.MethodPost || r.URL.Path != "/v1/cluster/members" {
+		requests++
+		if r.Method != http.MethodPost || r.URL.Path != "/v1/cluster/members" {
 			t.Errorf("got the request %s %s, want POST /v1/cluster/members", r.Method, r.URL)
 		}
 		switch requests {

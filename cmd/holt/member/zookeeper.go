@@ -111,7 +111,8 @@ func (m *member) zooKeeperStatus() zookeeper.Status {
 			voters++
 		}
 		if member.Name == cluster.Name {
-			if status.ServerID = i + 1; member.Voter {
+			status.ServerID = i + 1
+			if member.Voter {
 				status.Mode = "follower"
 			}
 		}

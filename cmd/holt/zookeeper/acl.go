@@ -78,7 +78,8 @@ func (a *acl) list() (l guard.List, whole bool) {
 		}
 		// ZooKeeper has no schemes user and group. A plugin that uses these names does not mean holt's accounts.
 		supported := err == nil && scheme != guard.User && scheme != guard.Group
-		if whole = whole && supported; supported {
+		whole = whole && supported
+		if supported {
 			all = append(all, e)
 		}
 	}

@@ -61,7 +61,8 @@ func (m *converter) surveyACL(f *sourceZnode) (bool, error) {
 	if _, whole := f.acl.convert(); whole || f.kind == ephemeral {
 		return true, nil
 	}
-	if m.lossy++; m.first == nil {
+	m.lossy++
+	if m.first == nil {
 		m.first = f
 	}
 	return true, nil

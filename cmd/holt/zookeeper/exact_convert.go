@@ -140,7 +140,8 @@ func (c *exactConverter) add(path znode.Path, n *node) error {
 		z.Session = uint64(n.owner)
 	case container:
 		z.Container = true
-		if c.report.Containers++; z.Created == 0 {
+		c.report.Containers++
+		if z.Created == 0 {
 			c.unusedContainers.add(path.String(), "")
 		}
 	case ttl:
@@ -163,7 +164,8 @@ func (c *exactConverter) convertACL(path znode.Path, a *acl) guard.List {
 		c.lastACL, c.lastList, c.lastIsLossy = a, list, !whole
 		for _, id := range a.ids {
 			c.schemes[id.scheme] = true
-			if user, _, _ := strings.Cut(id.id, ":"); id.scheme == "digest" {
+			if id.scheme == "digest" {
+				user, _, _ := strings.Cut(id.id, ":")
 				c.report.digestUsers[user] = true
 			}
 		}

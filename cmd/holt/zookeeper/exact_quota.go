@@ -25,7 +25,8 @@ func (c *exactConverter) convertQuotas() (quotas []znode.Quota) {
 			return
 		case hard.Validate() == nil:
 			limits = hard
-			if limits.Hard = !strings.EqualFold(enforced, "false"); enforced == "" {
+			limits.Hard = !strings.EqualFold(enforced, "false")
+			if enforced == "" {
 				hardened.add(name, "")
 			}
 			if soft.Validate() == nil {

@@ -216,7 +216,8 @@ func connect(ctx context.Context, servers []string, within time.Duration) (*clie
 func withRetry(ctx context.Context, path string, f func() error) error {
 	var err error
 	for range attempts {
-		if err = f(); ctx.Err() != nil {
+		err = f()
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if !errors.Is(err, zk.ErrConnectionClosed) && !errors.Is(err, zk.ErrNoServer) {

@@ -32,7 +32,8 @@ func (s memberSettings) limits() *wire.Limits {
 	}
 	limits := &wire.Limits{SessionTimeoutMinMs: ms("HOLT_SESSION_TIMEOUT_MIN")}
 	limits.DataBytes, _ = strconv.ParseInt(s["HOLT_MAX_DATA_BYTES"], 10, 64)
-	if longest := ms("HOLT_SESSION_TIMEOUT_MAX"); s.has("HOLT_ZOOKEEPER_ADDR") {
+	if s.has("HOLT_ZOOKEEPER_ADDR") {
+		longest := ms("HOLT_SESSION_TIMEOUT_MAX")
 		limits.ZooKeeperSessionTimeoutMaxMs = min(cmp.Or(ms("HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX"), longest), longest)
 	}
 	return limits

@@ -118,7 +118,8 @@ func (t *tree) apply(h header, d *decoder, topLevel bool) error {
 	case txnCreate, txnCreate2, txnCreateContainer, txnCreateTTL:
 		t.applyCreate(h, d)
 	case txnDelete, txnDeleteContainer:
-		if path := d.Text(); d.Err() == nil {
+		path := d.Text()
+		if d.Err() == nil {
 			t.remove(path, h.zxid)
 		}
 	case txnSetData, txnReconfig:

@@ -112,7 +112,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if before != nil {
 		seen := &trackingWriter{ResponseWriter: w}
-		if before.ServeHTTP(seen, r); seen.wrote {
+		before.ServeHTTP(seen, r)
+		if seen.wrote {
 			return
 		}
 	}

@@ -40,7 +40,8 @@ func (n *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 		case delta > 0 && was > math.MaxInt64-delta, delta < 0 && was < math.MinInt64-delta:
 			return 0, fmt.Errorf("%s: adding %d to %d would overflow the counter", n.path, delta, was)
 		}
-		if text := strconv.AppendInt(nil, was+delta, 10); tag == "" {
+		text := strconv.AppendInt(nil, was+delta, 10)
+		if tag == "" {
 			_, err = n.client.CreateAs(ctx, n.path, text, client.Making{Parents: true, ACL: n.ACL})
 		} else {
 			_, err = n.client.Put(ctx, n.path, text, client.Tag(tag))

@@ -405,7 +405,8 @@ func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item,
 			}
 			free = slices.Delete(free, n, n+1)
 		}
-		if query.After = next; next == "" {
+		query.After = next
+		if next == "" {
 			return nil, zxid, nil
 		}
 	}

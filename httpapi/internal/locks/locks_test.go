@@ -118,7 +118,8 @@ func (f *fixture) expect(want ...string) {
 	for len(f.ended) > 0 {
 		got = append(got, <-f.ended)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		f.t.Fatalf("the acquisitions that ended are %q, want %q", got, want)
 	}
 }

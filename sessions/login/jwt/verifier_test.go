@@ -167,7 +167,8 @@ func TestKeysComeOnlyFromTrustedURLs(t *testing.T) {
 				}
 			}
 			for deadline := time.Now().Add(time.Minute); c.logged == "" && err != nil; _, err = v.Verify(t.Context(), token) {
-				if time.Sleep(100 * time.Millisecond); time.Now().After(deadline) { // A busy machine can exceed KeyFetchWait.
+				time.Sleep(100 * time.Millisecond)
+				if time.Now().After(deadline) { // A busy machine can exceed KeyFetchWait.
 					t.Fatalf("Verify() = %v, want success within a minute", err)
 				}
 			}

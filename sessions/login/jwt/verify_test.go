@@ -283,11 +283,13 @@ func TestAJWTIsValidWithinTheClockTolerance(t *testing.T) {
 		time.Sleep(time.Second)
 		id := m.accept(token)
 		time.Sleep(69 * time.Second)
-		if m.accept(token); m.Check(id) != nil || !m.CheckQuickly(id) {
+		m.accept(token)
+		if m.Check(id) != nil || !m.CheckQuickly(id) {
 			t.Errorf("10 s after the expiry, Check() = %v and CheckQuickly() = %t, want nil and true", m.Check(id), m.CheckQuickly(id))
 		}
 		time.Sleep(time.Millisecond)
-		if m.reject(token, "expired"); m.Check(id) == nil || m.CheckQuickly(id) {
+		m.reject(token, "expired")
+		if m.Check(id) == nil || m.CheckQuickly(id) {
 			t.Errorf("more than 10 s after the expiry, Check() = %v and CheckQuickly() = %t, want an error and false", m.Check(id), m.CheckQuickly(id))
 		}
 	})

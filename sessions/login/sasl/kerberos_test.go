@@ -103,7 +103,9 @@ func (c *kerberosClient) mutual() *kerberosClient {
 }
 
 func (c *kerberosClient) firstToken() []byte {
-	if c.wrapKey, c.wrapFlags = c.auth.SubKey, 0; c.wrapKey.KeyType == 0 {
+	c.wrapKey = c.auth.SubKey
+	c.wrapFlags = 0
+	if c.wrapKey.KeyType == 0 {
 		c.wrapKey = c.ticket.Key
 	}
 	c.sealed.Body = must(crypto.GetEncryptedData(must(marshal(c.ticket, asnAppTag.EncTicketPart)), c.serviceKey, keyusage.KDC_REP_TICKET, 1))

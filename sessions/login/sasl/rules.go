@@ -174,7 +174,8 @@ func (r rule) apply(p principal, localRealm string) (name string, matches bool) 
 	if r.filter != nil && !r.filter.MatchString(name) {
 		return "", false
 	}
-	if name = r.substitute(name); r.lowerCase {
+	name = r.substitute(name)
+	if r.lowerCase {
 		name = strings.ToLower(name)
 	}
 	return name, true

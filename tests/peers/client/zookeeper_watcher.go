@@ -78,7 +78,8 @@ func (w *Watcher) connect(addr string) (*zooKeeperConn, error) {
 
 func (w *Watcher) handshake(c *zooKeeperConn) error {
 	c.putInts(0, 0, 0, 0, int32(w.SessionTimeout.Milliseconds()))
-	if c.out = append(c.out, w.session...); w.session == nil {
+	c.out = append(c.out, w.session...)
+	if w.session == nil {
 		c.putInts(0, 0)
 		c.putBytes(make([]byte, 16))
 	}
@@ -131,7 +132,8 @@ func (w *Watcher) idle(c *zooKeeperConn) error {
 
 // await sends the pending requests, and reads packets up to the one with the given ID.
 func (w *Watcher) await(c *zooKeeperConn, xid int32) error {
-	if c.restartTimeout(); len(c.out) > 0 {
+	c.restartTimeout()
+	if len(c.out) > 0 {
 		if err := c.flush(); err != nil {
 			return err
 		}

@@ -181,7 +181,8 @@ func (a *aclChanges) apply(ctx context.Context, c *client.Client, ops []wire.Op)
 			}
 		}
 	case !errors.Is(err, client.NoNode): // A znode that has been deleted needs no ACL.
-		if a.Failed++; a.firstFailure == nil {
+		a.Failed++
+		if a.firstFailure == nil {
 			a.firstFailure = err
 		}
 	}

@@ -73,7 +73,8 @@ func surveyPolicy(ctx context.Context, c *client.Client, at string) *policySurve
 		return s
 	}
 	within, err := c.Policies(ctx, at, client.Linearizable)
-	if s.err = err; err != nil {
+	s.err = err
+	if err != nil {
 		return s
 	}
 	s.nested = *within

@@ -19,11 +19,13 @@ func (con *Console) EscapingDirection(run func() error) error {
 	escaper := &directionEscaper{to: plain.Unbuffered()}
 	con.Out = bufio.NewWriterSize(escaper, pipeBytes)
 	err := run()
-	if flushErr := con.Flush(); err == nil {
+	flushErr := con.Flush()
+	if err == nil {
 		err = flushErr
 	}
 	con.Out = plain.Out
-	if _, writeErr := con.Out.Write(escaper.partial); err == nil {
+	_, writeErr := con.Out.Write(escaper.partial)
+	if err == nil {
 		err = writeErr
 	}
 	return err

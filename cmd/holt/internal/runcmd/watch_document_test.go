@@ -52,7 +52,8 @@ func (d *watchedDocument) run(steps string) {
 	var ops []znode.Op
 	for step := range strings.SplitSeq(steps, ",") {
 		words := append(strings.Fields(step), "")
-		switch path := znode.MustPath("/app/" + words[1]); words[0] {
+		path := znode.MustPath("/app/" + words[1])
+		switch words[0] {
 		case "set":
 			ops = append(ops, znode.Op{Kind: znode.Put, Path: path, Data: words[2], Parents: true})
 		case "rm":

@@ -42,7 +42,8 @@ func (cmd *Watch) execOnChange(ctx context.Context, c *client.Client, con *cli.C
 	if cmd.isService() {
 		exited, err := cmd.runService(ctx, sh, changes)
 		stopWatching()
-		if failure := <-watchErr; !exited || ctx.Err() != nil {
+		failure := <-watchErr
+		if !exited || ctx.Err() != nil {
 			return failure
 		}
 		return err
@@ -92,7 +93,8 @@ func (cmd *Watch) runEach(ctx context.Context, sh *shellRunner, changes *pending
 				err = sh.run(ctx, cmd.Exec, run.env...)
 			}
 			if err != nil && ctx.Err() == nil {
-				if err = fmt.Errorf("--exec: %w", err); !cmd.Once {
+				err = fmt.Errorf("--exec: %w", err)
+				if !cmd.Once {
 					fmt.Fprintln(sh.con.Err, cli.FormatError("watch", err))
 				}
 			}

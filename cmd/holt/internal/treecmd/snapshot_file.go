@@ -129,7 +129,8 @@ func backupDestination(ctx context.Context, con *cli.Console, name string, recip
 	case err != nil:
 		return nil, err
 	default:
-		if existing.Close(); !overwrite {
+		existing.Close()
+		if !overwrite {
 			return nil, exists
 		}
 	}

@@ -81,7 +81,8 @@ func (cmd *historyListCmd) Run(ctx context.Context, con *cli.Console, c *client.
 			}
 			printed++
 		}
-		if want.Before = page.Next; page.Next == "" {
+		want.Before = page.Next
+		if page.Next == "" {
 			return nil
 		}
 		want.Limit = cmd.nextPageSize(page.Changes)

@@ -64,7 +64,8 @@ func (cmd *Ls) list(ctx context.Context, pages *pageReader, con *cli.Console, di
 
 // reportOmitted counts and reports the unreadable children of one page.
 func (cmd *Ls) reportOmitted(con *cli.Console, dir string, n int64) error {
-	if cmd.omitted += n; cmd.JSON {
+	cmd.omitted += n
+	if cmd.JSON {
 		return nil
 	}
 	err := con.Flush()
@@ -96,7 +97,8 @@ func (cmd *Ls) line(con *cli.Console, path string, child client.Child) error {
 		return fmt.Errorf("the server sent no stat for %s", path)
 	}
 	var err error
-	switch s := child.Stat; {
+	s := child.Stat
+	switch {
 	case cmd.JSON:
 		err = cli.WriteJSON(con.Out, wire.Written{Path: path, Stat: *s})
 	case cmd.Long:

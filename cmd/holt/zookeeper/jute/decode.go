@@ -88,7 +88,8 @@ func (d *Decoder) Bytes(n int) []byte {
 		return d.readFull(make([]byte, n))
 	}
 	var b bytes.Buffer
-	if d.copyTo(&b, n); d.err != nil {
+	d.copyTo(&b, n)
+	if d.err != nil {
 		return nil
 	}
 	return b.Bytes()

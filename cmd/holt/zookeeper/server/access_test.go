@@ -100,7 +100,8 @@ func TestThePortEnforcesRequiredLogins(t *testing.T) {
 		// Guesses are rate-limited. The client is then disconnected without a verdict, because its password was not checked.
 		for i := range login.MaxFailedLogins + 1 {
 			c := cluster.connectOver(cluster.dialFrom("192.0.2.66", 0))
-			if c.send(auth("bob:guess"+string(rune('a'+i))), create("/a", 0)); i < login.MaxFailedLogins {
+			c.send(auth("bob:guess"+string(rune('a'+i))), create("/a", 0))
+			if i < login.MaxFailedLogins {
 				c.wantResponse(codeAuthFailed)
 			} else {
 				c.wantClosed(0)

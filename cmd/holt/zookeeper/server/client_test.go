@@ -207,7 +207,8 @@ func mustHandshake(t *testing.T, conn net.Conn, previous *client) *client {
 
 func readFrame(r io.Reader) []byte {
 	d := jute.NewStreamDecoder(r, nil)
-	if body, _ := d.Buffer(); d.Err() == nil {
+	body, _ := d.Buffer()
+	if d.Err() == nil {
 		return body
 	}
 	return nil
@@ -218,7 +219,10 @@ func (c *client) receiveAll() {
 	for body := readFrame(c.conn); body != nil; body = readFrame(c.conn) {
 		c.lastHeard.Store(time.Now().UnixNano())
 		m := &message{Decoder: jute.NewDecoder(body)}
-		if m.xid, m.zxid, m.code = m.Int(), m.Long(), code(m.Int()); m.xid != -2 {
+		m.xid = m.Int()
+		m.zxid = m.Long()
+		m.code = code(m.Int())
+		if m.xid != -2 {
 			c.messages <- m
 		}
 	}

@@ -94,7 +94,8 @@ func TestAClientThatHasSeenMoreThanWasImportedIsTurnedAway(t *testing.T) {
 		cluster.importLock(false)
 		holder, _, unknown := zooKeeperClients()
 		for _, c := range []*client{holder, unknown} {
-			if c.lastZxid++; handshake(t, cluster.dial(0), c) != nil {
+			c.lastZxid++
+			if handshake(t, cluster.dial(0), c) != nil {
 				t.Errorf("session %#x got a response with the zxid %#x, want none", c.session, c.lastZxid)
 			}
 		}

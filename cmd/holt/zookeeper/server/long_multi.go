@@ -32,8 +32,9 @@ func (x *executor) handleLong(r *request, handle func(*request) error) error {
 	if r.malformed {
 		return x.respond(r.xid, codeMarshallingError)
 	}
-	err := handle(new(*r))       // Passing r itself would move every request to the heap.
-	if x.ops = nil; err != nil { // The executor is pooled, and must not keep a buffer of this size.
+	err := handle(new(*r)) // Passing r itself would move every request to the heap.
+	x.ops = nil            // The executor is pooled, and must not keep a buffer of this size.
+	if err != nil {
 		return err
 	}
 	return x.applyBatch()

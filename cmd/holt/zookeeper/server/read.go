@@ -173,7 +173,9 @@ func (x *executor) multiRead(r *request) error {
 	}
 	x.growOutput(min(size, MaxMultiReadBytes))
 	for i := range targets {
-		if t, op := &targets[i], r.items[i].opcode; t.code != codeOK {
+		t := &targets[i]
+		op := r.items[i].opcode
+		if t.code != codeOK {
 			x.out = appendFailedItem(x.out, t.code)
 		} else {
 			x.out = appendItemHeader(x.out, op, codeOK)

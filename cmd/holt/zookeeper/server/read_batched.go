@@ -78,7 +78,8 @@ func (x *executor) prepareReads(batch *service.Batch[pendingWrite]) error {
 			watching = append(watching, r)
 		}
 	}
-	if x.view = latest; len(watching) == 0 {
+	x.view = latest
+	if len(watching) == 0 {
 		return nil
 	}
 	return x.withWatches(func(index *watchIndex) { index.addInThePastLocked(x.c, watching, x.view.Unchecked()) })

@@ -9,7 +9,8 @@ import (
 
 // triggers reports whether an event fires a watch, by the rules of watchIndex.fireRecord.
 func triggers(e znode.Event, key watchKey) bool {
-	switch watched := znode.MustPath(key.path); {
+	watched := znode.MustPath(key.path)
+	switch {
 	case key.kind == recursiveWatch:
 		return e.Type != znode.NodeChildrenChanged && watched.Covers(e.Path)
 	case e.Path.String() != key.path:

@@ -171,7 +171,8 @@ func (ix *watchIndex) fireRecord(r *znode.Record) {
 			ix.fire(&change, e.Path, childWatch)
 		}
 		for p := e.Path; len(ix.lists[recursiveWatch]) > 0; p = p.Parent() {
-			if ix.fire(&change, p, recursiveWatch); p.IsRoot() {
+			ix.fire(&change, p, recursiveWatch)
+			if p.IsRoot() {
 				break
 			}
 		}
@@ -270,7 +271,9 @@ func (ix *watchIndex) takeEvents(c *conn, z znode.Zxid) (events []event, open bo
 	}
 	if n > 0 {
 		ix.queuedEvents.Add(-int64(n))
-		if events, c.events = c.events[:n], c.events[n:]; len(c.events) == 0 {
+		events = c.events[:n]
+		c.events = c.events[n:]
+		if len(c.events) == 0 {
 			c.events = nil
 		}
 	}
@@ -301,7 +304,8 @@ func (ix *watchIndex) addLocked(c *conn, key watchKey) bool {
 }
 
 func (ix *watchIndex) removeLocked(w *watch) {
-	switch list := ix.lists[w.key.kind]; {
+	list := ix.lists[w.key.kind]
+	switch {
 	case w.prev != nil:
 		w.prev.next = w.next
 	case w.next != nil:

@@ -104,7 +104,8 @@ func (x *executor) checkOrRemoveWatches(r *request) error {
 	err := x.withWatches(func(index *watchIndex) {
 		for _, kind := range kinds {
 			if w := x.c.watches.byKey[watchKey{r.path, kind}]; w != nil {
-				if result = codeOK; r.opcode == opRemoveWatches {
+				result = codeOK
+				if r.opcode == opRemoveWatches {
 					index.removeLocked(w)
 				}
 			}

@@ -195,7 +195,8 @@ func (w *wordResponse) dumpEphemerals() {
 			if w.lines == MaxWordLines {
 				break
 			}
-			if w.lines++; !w.view.CanSee(path) {
+			w.lines++
+			if !w.view.CanSee(path) {
 				continue
 			}
 			if first {

@@ -71,7 +71,8 @@ func (x *executor) translateMulti(r *request, w *pendingWrite) {
 		if w.rejected = x.translate(&r.items[i]); w.rejected != codeOK {
 			// The first failure counts, and one of the earlier items may fail too. To find out, they are proposed with an
 			// op that always fails: no session has this name.
-			if w.rejectedItem = i; i > 0 {
+			w.rejectedItem = i
+			if i > 0 {
 				x.ops = append(x.ops, znode.CheckSessionOp(math.MaxInt64))
 				size.Add(&x.ops[i])
 			}
