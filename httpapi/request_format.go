@@ -132,3 +132,17 @@ func typeOfData(data string) []string {
 	}
 	return typeBytes
 }
+
+// preference returns the value of the first preference with the given name.
+func preference(values []string, name string) (value string, ok bool) {
+	for _, list := range values {
+		for part := range strings.SplitSeq(list, ",") {
+			part, _, _ = strings.Cut(part, ";")
+			key, value, _ := strings.Cut(part, "=")
+			if strings.EqualFold(textproto.TrimString(key), name) {
+				return strings.Trim(textproto.TrimString(value), `"`), true
+			}
+		}
+	}
+	return "", false
+}

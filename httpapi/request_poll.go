@@ -1,105 +1,12 @@
 package httpapi
 
 import (
-	"math"
-	"net/textproto"
-	"strconv"
-	"strings"
 	"time"
 
-	"holt/httpapi/units"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
-
-// MaxPollWait bounds the wait of a long poll.
-const MaxPollWait = 5 * time.Minute
-
-// aspect is the part of a znode that a read returns and that its ETag covers.
-type aspect int
-
-const (
-	dataAspect aspect = iota
-	childrenAspect
-	aclAspect
-	documentAspect  // covers a subtree, so the methods that take a stat do not apply to it
-	childDataAspect // covers a page of children with their data, so they do not apply to it either
-)
-
-// tagPrefixes holds the text with which the ETags of each aspect begin. All ETags of children have the form that the
-// OpenAPI spec has always promised. No cversion has a leading zero, so the two kinds cannot be confused.
-var tagPrefixes = [...]string{dataAspect: "", childrenAspect: "c", aclAspect: "a", documentAspect: "d", childDataAspect: "c0"}
-
-// version returns the number of changes to this aspect of a znode.
-func (of aspect) version(s *znode.Stat) int64 {
-	return [...]int64{dataAspect: s.Version, childrenAspect: s.Cversion, aclAspect: s.Aversion}[of]
-}
-
-// tag returns the ETag, with its quotes.
-func (of aspect) tag(s *znode.Stat) string {
-	return of.format(znode.Tag{Version: of.version(s), Czxid: s.Czxid})
-}
-
-// format returns the ETag that consists of the two numbers in t, with its quotes.
-func (of aspect) format(t znode.Tag) string {
-	return `"` + tagPrefixes[of] + strconv.FormatInt(t.Version, 10) + "." + strconv.FormatUint(uint64(t.Czxid), 10) + `"`
-}
-
-// get returns the znode at path if the caller may read this aspect of it.
-func (of aspect) get(v service.View, path znode.Path) (*znode.Znode, error) {
-	if of == aclAspect {
-		return v.GetACL(path)
-	}
-	return v.Get(path)
-}
-
-// mayPoll reports whether the request asks for a long poll, validly or not.
-func (req *request) mayPoll() bool {
-	_, inQuery := req.query.get("wait")
-	_, inHeader := preference(req.r.Header["Prefer"], "wait")
-	return inQuery || inHeader
-}
-
-// pollTime returns the time that the request may wait, from the wait parameter or else from the Prefer header. A
-// longer preference is shortened. An invalid one is rejected, because a loop of polls would spin if it were ignored.
-func (req *request) pollTime() (time.Duration, error) {
-	if value, ok := req.query.get("wait"); ok {
-		wait, err := units.ParseDuration(value)
-		if err != nil || wait < 0 || wait > MaxPollWait {
-			return 0, badArguments("wait must be a duration from 0s to " + MaxPollWait.String() + ", such as 30s, not " + quoted(value))
-		}
-		return wait, nil
-	}
-	value, ok := preference(req.r.Header["Prefer"], "wait")
-	if !ok {
-		return 0, nil
-	}
-	wait, err := units.ParseDuration(value)
-	if err != nil {
-		wait, err = time.ParseDuration(value + "s")
-	}
-	if err != nil || wait < 0 {
-		return 0, badArguments("the preference wait must be a number of seconds, not " + quoted(value))
-	}
-	seconds := (min(wait, MaxPollWait) + time.Second - 1) / time.Second
-	req.Header()["Preference-Applied"] = []string{"wait=" + strconv.FormatInt(int64(seconds), 10)}
-	return seconds * time.Second, nil
-}
-
-// preference returns the value of the first preference with the given name.
-func preference(values []string, name string) (value string, ok bool) {
-	for _, list := range values {
-		for part := range strings.SplitSeq(list, ",") {
-			part, _, _ = strings.Cut(part, ";")
-			key, value, _ := strings.Cut(part, "=")
-			if strings.EqualFold(textproto.TrimString(key), name) {
-				return strings.Trim(textproto.TrimString(value), `"`), true
-			}
-		}
-	}
-	return "", false
-}
 
 // longPoll waits for a change, for as long as the request allows, and returns the latest view. If the client has an ETag, it
 // waits until the ETag differs or the znode is deleted. Otherwise it waits until the znode exists.
@@ -169,35 +76,6 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 			return v, err
 		}
 	}
-}
-
-// pollFeed tells a poll when to examine the state again.
-type pollFeed interface {
-	// Ready receives a value when take may have something new.
-	Ready() <-chan struct{}
-	// take is like takeAll.
-	take() znode.Zxid
-	// Done is closed when the member shuts down.
-	Done() <-chan struct{}
-	Close()
-}
-
-// ownFeed is a pollFeed with a subscription of its own.
-type ownFeed struct{ *service.Feed }
-
-func (f ownFeed) take() znode.Zxid { return takeAll(f.Feed) }
-
-// observe returns a feed of the changes after a zxid that can end the poll. The feed must be closed.
-func (p *poll) observe(after znode.Zxid) (pollFeed, error) {
-	api := p.req.api
-	if p.of == childDataAspect {
-		return api.childFeeds.join(api.service, p.path, after)
-	}
-	feed, err := api.service.Observe(service.Filter{
-		Paths: []znode.Path{p.path}, Recursive: p.of == documentAspect,
-		Data: true, Children: p.of == childrenAspect, ACL: p.of == aclAspect || p.of == documentAspect,
-	}, after)
-	return ownFeed{feed}, err
 }
 
 // examineCurrent is like examine for the current state. It first checks that the caller may still read.
@@ -306,50 +184,4 @@ func (p *poll) documentDiffers(v service.View) (bool, error) {
 		p.unchanged = d.Tag
 	}
 	return p.changed != nil, nil
-}
-
-// unknownZxid stands for a change that may be as recent as any state.
-const unknownZxid = znode.Zxid(math.MaxUint64)
-
-// takeAll drains a feed and returns the zxid of its last change, or 0 if nothing happened. The caller reads the change
-// itself from the state.
-func takeAll(sub *service.Feed) (changedAt znode.Zxid) {
-	return takeMatching(sub, func(*service.Message) bool { return true })
-}
-
-// takeMatching is like takeAll, but ignores the messages that do not match.
-func takeMatching(sub *service.Feed, matches func(*service.Message) bool) (changedAt znode.Zxid) {
-	var batch [16]*service.Message
-	for {
-		n, _, lost := sub.Take(batch[:])
-		if lost {
-			changedAt = unknownZxid
-		}
-		for _, m := range batch[:n] {
-			if matches(m) {
-				changedAt = max(changedAt, m.Zxid)
-			}
-		}
-		if n < len(batch) && !lost {
-			return changedAt
-		}
-	}
-}
-
-// beginWait prepares the request to wait for a change or a lock, for at most limit. The wait counts as a stream, and is
-// left out of the latency metric, since the client has asked for it. The result must be passed to endWait.
-func (req *request) beginWait(limit time.Duration) (started time.Time, err error) {
-	if err := req.countAsStream(); err != nil {
-		return started, err
-	}
-	started = time.Now()
-	req.caller.Waited = true
-	req.setWriteDeadline(started.Add(limit + req.api.cfg.AnswerTimeout))
-	req.api.meter.PollBegin()
-	return started, nil
-}
-
-func (req *request) endWait(started time.Time) {
-	req.api.meter.PollEnd()
-	req.waited += time.Since(started)
 }
