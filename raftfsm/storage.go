@@ -183,6 +183,9 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 	for _, path := range reaped {
 		cfg.Logger.Info("removed a snapshot that a crash left unfinished", "file", path)
 	}
+	if err := guard.RestrictSnapshots(f.Dir); err != nil {
+		cfg.Logger.Warn("other users may be able to read a snapshot; give its files the mode of "+guard.BoltFile, "error", err)
+	}
 	files, err := openSnapshots(f.store, f.Dir, cfg.Logger)
 	if err != nil {
 		return err

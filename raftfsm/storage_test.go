@@ -129,3 +129,64 @@ func TestADirectoryKeepsTheIdentityOfItsFirstStart(t *testing.T) {
 		t.Error("OpenFolder() accepted a damaged list of members")
 	}
 }
+
+// A new snapshot has no permission that the log lacks, and a start removes such permissions from existing snapshots.
+// Directories keep their modes, and a check changes nothing.
+func TestSnapshotsAreAsPrivateAsTheLog(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	modeOf := func(path string) os.FileMode {
+		t.Helper()
+		info, err := os.Stat(path)
+		check(err)
+		return info.Mode()
+	}
+	cfg := FolderConfig{Dir: t.TempDir(), Name: "a", Members: threeMembers()}
+	f, err := open(t, cfg)
+	check(err)
+	_, transport := raft.NewInmemTransport("a")
+	sink, err := f.Snaps.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, transport)
+	check(err)
+	if mode := modeOf(guard.SnapshotFile(cfg.Dir, sink.ID()+".tmp")); mode != 0o600 {
+		t.Errorf("before its first write, a snapshot has the mode %o, want 600", mode)
+	}
+	check(errors.Join(f.Stable.SetUint64([]byte("CurrentTerm"), 1), sink.Close(), f.Close()))
+
+	state := guard.SnapshotFile(cfg.Dir, sink.ID())
+	meta := filepath.Join(filepath.Dir(state), guard.SnapshotMetaFile)
+	directories := make(map[string]os.FileMode)
+	for _, dir := range []string{cfg.Dir, filepath.Join(cfg.Dir, guard.SnapshotDir), filepath.Dir(state)} {
+		check(os.Chmod(dir, 0o775|os.ModeSetgid))
+		directories[dir] = modeOf(dir)
+	}
+	for _, c := range []struct{ log, before, want os.FileMode }{
+		{0o600, 0o666, 0o600},
+		{0o660, 0o664, 0o660}, // an fsGroup
+		{0o660, 0o600, 0o600},
+		{0o777, 0o777, 0o777}, // a file system without modes
+	} {
+		check(os.Chmod(filepath.Join(cfg.Dir, guard.BoltFile), c.log))
+		check(errors.Join(os.Chmod(state, c.before), os.Chmod(meta, c.before)))
+		check(CheckFolder(cfg.Dir))
+		if mode := modeOf(state); mode != c.before {
+			t.Errorf("CheckFolder() changed the mode %o to %o", c.before, mode)
+		}
+		f, err := open(t, cfg)
+		check(err)
+		check(f.Close())
+		for _, file := range []string{state, meta} {
+			if mode := modeOf(file); mode != c.want {
+				t.Errorf("with a log of mode %o, %s went from %o to %o, want %o", c.log, file, c.before, mode, c.want)
+			}
+		}
+	}
+	for dir, want := range directories {
+		if mode := modeOf(dir); mode != want {
+			t.Errorf("%s has the mode %v, want %v as before", dir, mode, want)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, e
 	}, nil
 }
 
-// Create starts a new snapshot.
+// Create starts a new snapshot, whose files are as private as the log.
 func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	inner, err := s.FileSnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil {
@@ -44,6 +44,10 @@ func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, con
 		return nil, err
 	}
 	path := filepath.Join(s.dir, inner.ID())
+	// The umask has no effect below a directory with a default ACL.
+	if err := restrictSnapshot(path+tmpSuffix, deniedByLog(filepath.Dir(s.dir))); err != nil {
+		s.logger.Warn("other users may be able to read the new snapshot", "error", err)
+	}
 	state, err := os.OpenFile(filepath.Join(path+tmpSuffix, stateFile), os.O_WRONLY, 0)
 	if err != nil {
 		return nil, errors.Join(err, inner.Cancel(), os.RemoveAll(path+tmpSuffix))

@@ -94,6 +94,7 @@ func (cmd *Recover) Run(con *cli.Console) (err error) {
 	if err := checkInChild(cmd.DataDir); err != nil {
 		return unrecoverable(err)
 	}
+	guard.RestrictUmask(cmd.DataDir)
 	return keepOwner(cmd.DataDir, func() error { return cmd.recoverDirectory(con) })
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/member"
+	"holt/raftfsm/guard"
 )
 
 // Serve is holt serve.
@@ -38,6 +39,7 @@ func (s *Serve) Run(parsed *kong.Context, version cli.Version, con *cli.Console)
 	if err != nil {
 		return err
 	}
+	guard.RestrictUmask(cfg.DataDir)
 	con.Err = timedWriter{con.Err}
 	err = member.Run(cfg, member.Process{Version: string(version), CheckLog: checkInChild, Fatal: func(why error) {
 		fmt.Fprintln(con.Err, cli.FormatError("serve", why))
