@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/tests/tier"
 )
 
 // A late run counts for its scheduled time. With a schedule of every second, the run at 400 ms counts for second 0, and
@@ -79,5 +80,50 @@ func TestOnceWarnsOfTheCrontabsZoneWhenItSkips(t *testing.T) {
 	}
 	if status, out := e.run(line); status != 0 || !strings.Contains(out, "--schedule 'CRON_TZ=Asia/Tokyo 0 9 * * *'") {
 		t.Errorf("the second call: got status %d and %q, want 0 and the schedule to use", status, out)
+	}
+}
+
+// If TZ cannot be loaded, a skipped call warns about a schedule without a zone, and a date without a zone is refused.
+// Everything that does not depend on the host's zone works without a message about TZ.
+func TestALocalTimeIsNotSilentlyReadAsUTC(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	const job = "once /job --schedule @yearly -- echo ran"
+	if status, out := e.run("env TZ=JST-9 holt " + job); status != 0 || out != "ran\n" {
+		t.Fatalf("the first call: got status %d and %q, want a run without a warning", status, out)
+	}
+	if _, out := e.run("holt get /job"); !strings.Contains(out, "-01-01T00:00:00Z") {
+		t.Errorf("the record is %s, want a scheduled time at midnight in UTC", out)
+	}
+	for _, test := range []struct {
+		tz, command string
+		want        string // the remedy, or "" if TZ must not be mentioned
+	}{
+		{"JST-9", job, "--schedule 'CRON_TZ=AREA/CITY @yearly'"},
+		{"JST-9", "once /job --schedule 'CRON_TZ=UTC @yearly' -- true", ""},
+		{"JST-9", "once /job --every 1h -- true", ""},
+		{"UTC0", job, ""},
+		{"Asia/Tokyo", job, ""},
+		{"JST-9", "get /job --at 2020-01-31", "write its offset"},
+		{"JST-9", "get /job --at '2020-01-31 12:00:00 JST'", "write its offset"},
+		{"Asia/Tokio", "get /job --at '2020-01-31 12:00'", "write its offset"},
+		{":/missing/Tokyo", "revert /job --to 2020-01-31T12:00:00", "write its offset"},
+		{"JST-9", "get /job --at 2020-01-31T12:00:00+09:00", ""},
+		{"JST-9", "get /job --at '2020-01-31 12:00:00 UTC'", ""},
+		{"JST-9", "get /job --at @1580472000", ""},
+		{"JST-9", "get /job --at 10m", ""},
+		{"", "get /job --at 2020-01-31", ""},
+		{"Asia/Tokyo", "get /job --at 2020-01-31", ""},
+	} {
+		line := "env TZ=" + test.tz + " holt " + test.command
+		status, out := e.run(line)
+		complains := test.want != ""
+		if strings.Contains(out, `TZ is "`+test.tz) != complains || !strings.Contains(out, test.want) {
+			t.Errorf("%s printed %q, want the cause and the remedy %q, or neither if that is empty", line, out, test.want)
+		}
+		if refused := complains && test.command != job; (status == cli.ExitUsage) != refused {
+			t.Errorf("%s exited with status %d, want a usage error: %t", line, status, refused)
+		}
 	}
 }

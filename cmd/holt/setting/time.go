@@ -2,6 +2,9 @@ package setting
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -35,7 +38,8 @@ var timeLayouts = []string{
 }
 
 // ParseTime parses the value of any flag that takes a time. That is a date with an optional time of day, @ followed by
-// Unix seconds, or a duration before now: 10m, -10m or "10 minutes ago". A time without a zone is in the zone of now.
+// Unix seconds, or a duration before now: 10m, -10m or "10 minutes ago". A time without a zone is in the zone of now,
+// and is refused if that zone fails CheckZone.
 func ParseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	for _, layout := range timeLayouts {
@@ -46,7 +50,13 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		// Package time takes an abbreviation that it does not know for UTC.
 		zone, _ := t.Zone()
 		onlyAbbreviated := strings.Contains(layout, "MST") && !strings.Contains(layout, "-0700")
-		if onlyAbbreviated && t.Location() != now.Location() && zone != "UTC" && zone != "GMT" {
+		unknownZone := onlyAbbreviated && t.Location() != now.Location() && zone != "UTC" && zone != "GMT"
+		noZone := !strings.Contains(layout, "MST") && !strings.Contains(layout, "07")
+		if err := CheckZone(now.Location()); err != nil && (noZone || unknownZone) {
+			return time.Time{}, fmt.Errorf("depends on this host's time zone, but %w; "+
+				"write its offset, as in 2026-01-31T12:00:00+01:00, or set TZ to a name such as Europe/Berlin", err)
+		}
+		if unknownZone {
 			return time.Time{}, errors.New("names a time zone other than UTC or this host's; write its offset, as in 2026-01-31T12:00:00+01:00")
 		}
 		return t, nil
@@ -63,6 +73,31 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, errNotTime
 	}
 	return now.Add(-ago), nil
+}
+
+// CheckZone returns an error if zone is time.Local and package time has replaced it with UTC, although TZ asks for another
+// zone. That happens with a POSIX rule such as JST-9, an unknown name, and a zone file that cannot be loaded.
+func CheckZone(zone *time.Location) error {
+	tz := os.Getenv("TZ")
+	// A zone that was loaded is named after TZ, or is named Local, as it always is on Windows.
+	if zone != time.Local || zone.String() != "UTC" || meansUTC(tz) {
+		return nil
+	}
+	return fmt.Errorf("TZ is %q, which is neither a known zone name nor a readable zone file", tz)
+}
+
+var (
+	// utcName matches the names of UTC, and the paths of their zone files.
+	utcName = regexp.MustCompile(`(?i)(^|/)(UTC|UCT|GMT([+-]?0)?|Greenwich|Universal|Zulu|Z)$`)
+	// utcRule matches a POSIX rule that has an offset of zero and no daylight saving time.
+	utcRule = regexp.MustCompile(`^([A-Za-z]+|<[^>]+>)[+-]?0+(:0+){0,2}$`)
+)
+
+// meansUTC reports whether UTC is the right zone for a value of TZ that cannot be loaded. A host without /etc/localtime
+// is in UTC.
+func meansUTC(tz string) bool {
+	tz = strings.TrimPrefix(tz, ":")
+	return tz == "" || tz == "/etc/localtime" || utcName.MatchString(tz) || utcRule.MatchString(tz)
 }
 
 // ParseZxid parses a zxid, which is decimal as holt prints it, or hexadecimal with 0x as ZooKeeper does.

@@ -5,6 +5,7 @@ package runcmd
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/leash"
+	"holt/cmd/holt/setting"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
@@ -57,6 +59,7 @@ that cannot start CMD leaves the turn to the others.
 
 A schedule has five fields, or six with seconds first. It is in this host's time zone unless it starts with CRON_TZ=ZONE.
 The variable CRON_TZ does not change the zone, but a skipped call warns if it names a different one.
+If TZ is a rule such as JST-9 or an unknown name, the host's zone counts as UTC, and a skipped call warns.
 A call that is early by at most a tenth of the interval, and at most 5 minutes, counts for the coming time.
 
 The znode records the host, start time and exit status of the last run as JSON. Delete it to allow a run at once.
@@ -183,7 +186,7 @@ func (cmd *Once) claimPeriod(ctx context.Context, c *client.Client, s *client.Se
 		if cmd.Verbose {
 			fmt.Fprintln(con.Err, cli.FormatError("once", errors.New("skipped: "+reason)))
 		}
-		if err := cmd.Schedule.checkZone(os.Getenv("CRON_TZ"), time.Now()); err != nil {
+		if err := cmp.Or(cmd.Schedule.checkZone(os.Getenv("CRON_TZ"), time.Now()), cmd.Schedule.checkHostZone()); err != nil {
 			con.PrintError("once", fmt.Errorf("warning: this call was skipped, and %w", err))
 		}
 		return cli.ChildStatus(cmd.ConflictExitCode)
@@ -339,6 +342,18 @@ func (s schedule) checkZone(cronZone string, now time.Time) error {
 	}
 	return fmt.Errorf("the schedule is read in this host's time zone although CRON_TZ is %q; "+
 		"use --schedule 'CRON_TZ=%s %s' on every host", cronZone, name, s.text)
+}
+
+// checkHostZone returns an error if the schedule is read in UTC because the host's time zone cannot be loaded. The schedule
+// stays in UTC for the reason that checkZone gives.
+func (s schedule) checkHostZone() error {
+	if !s.isSet() {
+		return nil
+	}
+	if err := setting.CheckZone(s.spec.Location); err != nil {
+		return fmt.Errorf("the schedule is read in UTC because %w; use --schedule 'CRON_TZ=AREA/CITY %s' on every host", err, s.text)
+	}
+	return nil
 }
 
 // haveSameClocks reports whether two time zones show the same time on each day of the year that follows start.
