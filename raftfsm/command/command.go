@@ -61,7 +61,7 @@ const (
 	txnOnce                // the idempotency key's hash and the fingerprint follow
 	txnWho                 // the caller's identities follow; an empty string repeats the previous transaction's
 	txnAuthor              // the author follows; an empty string repeats the previous transaction's
-	txnFlags               // the first unused bit
+	txnFlags               // the bound of the flags above; txnGeneration uses this bit
 )
 
 // txnGeneration is the header flag which indicates that the generation of the session follows.
