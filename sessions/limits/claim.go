@@ -14,8 +14,9 @@ type Claim struct {
 	client atomic.Pointer[client] // nil unless the Claim is open; changed only under table.mu
 
 	// Guarded by table.mu.
-	held  [numPools]int64
-	pools uint32 // has a bit for each pool of which the Claim may hold units
+	held       [numPools]int64
+	pools      uint32 // has a bit for each pool of which the Claim may hold units
+	parseBytes int64  // the memory of its parse, which only EndParse returns
 }
 
 const _ = uint(32 - numPools) // Claim.pools has a bit for every pool.

@@ -191,5 +191,5 @@ func (t *Table) Usage(p Pool) PoolUsage {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	pl := &t.pools[p]
-	return PoolUsage{InUse: pl.used, Limit: pl.limit, Waiting: int64(pl.queue.tickets), Rejections: pl.rejections}
+	return PoolUsage{InUse: pl.used, Limit: pl.limit, Waiting: int64(t.waiting(p)), Rejections: pl.rejections}
 }

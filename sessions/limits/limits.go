@@ -46,6 +46,7 @@ const (
 	// Connections counts the open connections of clients. See Listen.
 	Connections
 	// Compute counts the goroutines that are parsing or encoding something large. A unit must not be held during I/O.
+	// It grows with the CPUs, so work that needs memory beyond its units of Bytes must use BeginParse.
 	Compute
 	// Drains counts the large bodies of rejected requests that are being discarded.
 	Drains
@@ -147,6 +148,8 @@ type Table struct {
 	sweepAt   int // the number of clients at which the idle ones are next forgotten
 	probation probation
 	warnings  warningBudget
+
+	smallParses, largeParses parseBudget
 }
 
 // New returns a Table with nothing in use.
@@ -195,6 +198,8 @@ func New(cfg Config) (*Table, error) {
 	for p, size := range sizes {
 		t.pools[p].capacity = size
 	}
+	t.smallParses.limit = maxSmallParseBytes
+	t.largeParses.limit = MaxParseBytes
 	t.unattributed.table = t
 	t.unattributed.client.Store(&client{refs: 1})
 	return t, nil

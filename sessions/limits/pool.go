@@ -131,7 +131,7 @@ func (t *Table) refund(p Pool, c *client, n int64) {
 	pl.used -= n
 	pl.excess = max(pl.excess-n, 0) // The oldest work finishes first.
 	c.held[p] -= n
-	if pl.queue.tickets > 0 {
+	if t.waiting(p) > 0 {
 		t.dispatch(p)
 	}
 }

@@ -30,17 +30,24 @@ type fairQueue struct {
 
 // clientQueue holds the tickets of one client for one pool. It is never empty.
 type clientQueue struct {
+	parent  *fairQueue
 	client  *client
 	tickets list.List // of *Ticket, oldest first
 	units   int64     // the sum over tickets
 	turn    *list.Element
 }
 
+// demand is what a Claim waits for.
+type demand struct {
+	pool       Pool
+	units      int64
+	parseBytes int64 // the memory that comes with a unit of Compute, or 0; see BeginParse
+}
+
 // Ticket is a place in the queue of a pool.
 type Ticket struct {
+	demand
 	claim   *Claim
-	pool    Pool
-	units   int64
 	since   time.Time
 	granted chan struct{}
 
@@ -52,16 +59,28 @@ type Ticket struct {
 // Wait takes n units of a pool, and waits for them for at most MaxQueueWait. It returns a *FullError if that time
 // passes, if ctx ends, or at once if the client's earlier work has been waiting for long.
 func (c *Claim) Wait(ctx context.Context, p Pool, n int64) error {
-	ticket, shed := c.enqueue(p, n, true)
+	return c.wait(ctx, demand{pool: p, units: n})
+}
+
+func (c *Claim) wait(ctx context.Context, d demand) error {
+	ticket, shed := c.enqueue(d, true)
 	switch {
 	case shed:
-		return c.Reject(p)
+		return c.Reject(d.pool)
 	case ticket == nil:
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, MaxQueueWait)
+	limited, cancel := context.WithTimeout(ctx, MaxQueueWait)
 	defer cancel()
-	return ticket.await(ctx)
+	select {
+	case <-ticket.granted:
+		return nil
+	case <-limited.Done():
+	}
+	if ticket.waitsForSmallParses() {
+		return ticket.await(ctx)
+	}
+	return ticket.await(limited)
 }
 
 // Block is like Wait, but waits until ctx ends. It is for work that is slowed down instead of being rejected.
@@ -75,27 +94,32 @@ func (c *Claim) Block(ctx context.Context, p Pool, n int64) error {
 // Enqueue is like Block, for a caller that has other things to do while it waits. It returns nil if it has taken the
 // units at once. Otherwise the caller must receive from Granted or call Cancel.
 func (c *Claim) Enqueue(p Pool, n int64) *Ticket {
-	ticket, _ := c.enqueue(p, n, false)
+	ticket, _ := c.enqueue(demand{pool: p, units: n}, false)
 	return ticket
 }
 
-func (c *Claim) enqueue(p Pool, n int64, mayShed bool) (ticket *Ticket, shed bool) {
+func (c *Claim) enqueue(d demand, mayShed bool) (ticket *Ticket, shed bool) {
 	t := c.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	cl, pl := c.client.Load(), &t.pools[p]
-	if cl == nil || c.tryAcquire(p, n) {
-		return nil, cl == nil
+	cl := c.client.Load()
+	if cl == nil {
+		return nil, true
 	}
+	if !t.mustStepAside(d) && c.tryAcquire(d.pool, d.units) {
+		c.takeParseBytes(d.parseBytes)
+		return nil, false
+	}
+	pl := &t.pools[d.pool]
 	now := time.Now()
 	if own := pl.queue.byClient[cl]; mayShed && own != nil {
-		if now.Sub(own.oldest().since) >= staleQueue || p == Bytes && own.units+n > maxQueuedBytes*pl.limit {
+		if now.Sub(own.oldest().since) >= staleQueue || d.pool == Bytes && own.units+d.units > maxQueuedBytes*pl.limit {
 			return nil, true
 		}
 	}
-	ticket = &Ticket{claim: c, pool: p, units: n, since: now, granted: make(chan struct{})}
+	ticket = &Ticket{demand: d, claim: c, since: now, granted: make(chan struct{})}
 	pl.queue.add(cl, ticket)
-	t.dispatch(p)
+	t.dispatch(d.pool)
 	return ticket, false
 }
 
@@ -110,7 +134,7 @@ func (k *Ticket) Cancel() bool {
 	if k.queue == nil {
 		return false
 	}
-	t.pools[k.pool].queue.remove(k)
+	k.queue.parent.remove(k)
 	t.dispatch(k.pool) // This ticket may have held up smaller ones.
 	return true
 }
@@ -133,6 +157,10 @@ func (k *Ticket) await(ctx context.Context) error {
 // dispatch grants tickets until the next one does not fit. It does not skip that ticket, or a stream of small requests
 // could starve a large one. t.mu must be held.
 func (t *Table) dispatch(p Pool) {
+	if p == Compute {
+		t.resumeParses(&t.largeParses)
+		t.resumeParses(&t.smallParses)
+	}
 	for q := &t.pools[p].queue; q.tickets > 0; {
 		next := q.lightest(p)
 		ticket := next.oldest()
@@ -141,9 +169,28 @@ func (t *Table) dispatch(p Pool) {
 		}
 		q.turns.MoveToBack(next.turn)
 		q.remove(ticket)
-		ticket.claim.take(p, ticket.units)
-		close(ticket.granted)
+		if t.mustStepAside(ticket.demand) {
+			t.budgetFor(ticket.parseBytes).aside.add(next.client, ticket)
+		} else {
+			ticket.grant()
+		}
 	}
+}
+
+// grant meets the demand of a ticket that has left its queue. Table.mu must be held.
+func (k *Ticket) grant() {
+	k.claim.take(k.pool, k.units)
+	k.claim.takeParseBytes(k.parseBytes)
+	close(k.granted)
+}
+
+// waiting returns the number of tickets for a pool. t.mu must be held.
+func (t *Table) waiting(p Pool) int {
+	tickets := t.pools[p].queue.tickets
+	if p == Compute {
+		tickets += t.smallParses.aside.tickets + t.largeParses.aside.tickets
+	}
+	return tickets
 }
 
 // lightest returns the queue of the client that is to be served next. There must be a ticket.
@@ -165,7 +212,7 @@ func (q *fairQueue) add(c *client, k *Ticket) {
 		if q.byClient == nil {
 			q.byClient = map[*client]*clientQueue{}
 		}
-		own = &clientQueue{client: c}
+		own = &clientQueue{parent: q, client: c}
 		own.turn = q.turns.PushBack(own)
 		q.byClient[c] = own
 	}
