@@ -101,7 +101,7 @@ func (req *request) addValues(written *wire.DocumentWritten, w *service.Document
 		size += len(step.Old)
 	}
 	if w.Base == nil {
-		req.computeIfLarge(size+w.Source.Bytes, func() { written.Base, err = plan.Base(service.MaxDocumentBytes) })
+		req.parseIfLarge(size+w.Source.Bytes, document.ParseFactor, func() { written.Base, err = plan.Base(service.MaxDocumentBytes) })
 	}
 	if err != nil || size > service.MaxDocumentBytes {
 		return tooLargeProblem("the stored values are too large for one response; omit include=data", service.MaxDocumentBytes, -1)
@@ -233,7 +233,7 @@ func (req *request) patchBody(path znode.Path, options document.Options, w *serv
 		return err
 	}
 	var fields map[string]json.RawMessage // wire.Decode would apply its rules for names and null to the documents.
-	req.computeIfLarge(len(body), func() { err = json.Unmarshal([]byte(wire.WithoutMark(body)), &fields) })
+	req.parseIfLarge(len(body), jsonParseFactor, func() { err = json.Unmarshal([]byte(wire.WithoutMark(body)), &fields) })
 	if err != nil || len(fields) != 2 || !utf8.ValidString(body) || wire.CheckSurrogates(body) != nil {
 		return badArguments(`the body must be valid JSON of the form {"base":…,"document":…}; to merge one document, use PUT`)
 	}
@@ -265,12 +265,15 @@ func (req *request) patchBody(path znode.Path, options document.Options, w *serv
 
 // parseDocument parses a text as the subtree at path.
 func (req *request) parseDocument(text string, path znode.Path, options document.Options) (*document.Tree, error) {
-	// A parse takes up to two hundred times the memory of its text, and aliases can make even a small text expensive.
-	// It can last a second, so unlike in beginCompute, the wait for a turn has a limit.
-	if err := req.claim.Wait(req.r.Context(), limits.Compute, 1); err != nil {
+	memory := document.ParseFactor * int64(len(text))
+	if memory < limits.MaxParseBytes && document.MayHaveAliases(text) { // They can make even a small text expensive.
+		memory = limits.MaxParseBytes
+	}
+	// A parse can last a second, so unlike in beginCompute, the wait for a turn has a limit.
+	if err := req.claim.WaitToParse(req.r.Context(), memory); err != nil {
 		return nil, err
 	}
-	defer req.endCompute()
+	defer req.claim.EndParse()
 	tree, err := document.Parse([]byte(text), path, options)
 	if limit, exceeded := errors.AsType[*document.LimitError](err); exceeded {
 		return nil, tooLargeProblem(err.Error()+useApply, limit.Limit, -1)

@@ -47,7 +47,7 @@ func (p *pipeline) reserveAndParse(l *inputLine, text string, memory *lineMemory
 		return w, err
 	}
 	l.reserved += decoded
-	p.req.computeIfLarge(len(text), func() { w = p.req.parseLine(l, text) })
+	p.req.parseIfLarge(len(text), jsonParseFactor, func() { w = p.req.parseLine(l, text) })
 	return w, nil
 }
 

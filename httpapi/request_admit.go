@@ -187,6 +187,18 @@ func (req *request) computeIfLarge(size int, f func()) {
 	f()
 }
 
+// jsonParseFactor is the most memory that encoding/json needs for each byte of a text.
+const jsonParseFactor = 32
+
+// parseIfLarge is like computeIfLarge for an f that needs up to factor bytes of memory for each of the size bytes.
+func (req *request) parseIfLarge(size int, factor int64, f func()) {
+	if size > computeBytes {
+		req.claim.BeginParse(factor * int64(size))
+		defer req.claim.EndParse()
+	}
+	f()
+}
+
 // jsonBytes returns an upper bound on the size of a znode as JSON, which can be six times that of its data.
 func (req *request) jsonBytes(n *znode.Znode) (size int) {
 	if len(n.Data()) <= limits.FreeBytes/6 {

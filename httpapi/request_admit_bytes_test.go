@@ -327,3 +327,37 @@ var oversizedInputs = []struct {
 	{"session IDs", "POST /v1/keepalive", repeated(1e6, `[`, `"",`, `""]`), wire.TooLarge},
 	{"lines of session IDs", "POST /v1/keepalive", repeated(1e6, ``, "\"\"\n", ``), wire.TooLarge},
 }
+
+// On a host with many CPUs, each request whose parse or plan can take much memory waits for a large parse, without a unit
+// of Compute. Reads and small documents do not wait.
+func TestExpensiveParsesTakeTurnsOnManyCPUs(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
+	padding := strings.Repeat(" ", 600<<10)
+	op := `{"op":"put","path":"/a",` + padding + `"data":""}`
+	withClients(t, nil, func(c *testClients) {
+		c.do(hog, "PUT /v1/documents/big\n\na: "+strings.Repeat("x", 300<<10)).is(200)
+		var other limits.Claim
+		httpapi.LimitsOf(c.api).Open(&other, limits.ClientID{User: "other"}, time.Now())
+		for request, waits := range map[string]bool{
+			putApp + "\n\na: 1" + padding:                                          true,
+			putApp + "\n\na: &x 1\nb: *x":                                          true,
+			"PATCH /v1/documents/app\n\n" + `{"base":{},"document":{}}` + padding:  true,
+			"PUT /v1/documents/big\n\nb: " + strings.Repeat("x", 60<<10):           true,
+			"PUT /v1/documents/big?dry_run=true&include=data\n\na: 1":              true,
+			"POST /v1/txn\n\n" + `{"ops":[` + op + `]}`:                            true,
+			"POST /v1/pipeline\n\n" + op + "\n":                                    true,
+			"PUT /v1/tree/t\n\n" + `{"path":"/t",` + padding + `"data":""}` + "\n": true,
+			putApp + "\n\na: 1":                                                    false,
+			"PUT /v1/documents/big\n\nc: 1":                                        false,
+			"GET /v1/documents/big":                                                false,
+		} {
+			other.BeginParse(limits.MaxParseBytes)
+			call := c.flood(hog, 1, request)[0]
+			if u := c.usage(limits.Compute); u.InUse != 1 || (u.Waiting == 1) != waits {
+				t.Errorf("during %.60q, Compute is at %+v; want one unit in use, and waiting = %t", request, u, waits)
+			}
+			other.EndParse()
+			call.wait().is(200)
+		}
+	})
+}

@@ -147,7 +147,9 @@ func (l *treeLoad) run() error {
 // line adds one line to the batch.
 func (l *treeLoad) line(text []byte) (err error) {
 	var in treeLine
-	l.req.computeIfLarge(len(text), func() { in, err = parseTreeLine(string(text), l.req.api.service.DataLimit(), l.preserve) })
+	l.req.parseIfLarge(len(text), jsonParseFactor, func() {
+		in, err = parseTreeLine(string(text), l.req.api.service.DataLimit(), l.preserve)
+	})
 	if err != nil {
 		return err
 	}

@@ -137,7 +137,7 @@ func (req *request) decode(v any, limit int, form string) error {
 	if err != nil {
 		return err
 	}
-	req.computeIfLarge(len(body), func() {
+	req.parseIfLarge(len(body), jsonParseFactor, func() {
 		err = wire.Decode(body, v)
 		switch {
 		case err == nil:

@@ -23,6 +23,24 @@ const ownData = "."
 // textPerValue is the length of text that counts as one more value, since each alias causes it to be read again.
 const textPerValue = 256
 
+// ParseFactor is about the most memory that Parse needs for each byte of a text without aliases.
+const ParseFactor = 200
+
+// MayHaveAliases reports whether a text can have an alias, without parsing it. An alias repeats the name of an anchor, so
+// the same character must follow an & and a later *. That is rarely true of URLs, patterns and cron schedules.
+func MayHaveAliases(text string) bool {
+	var beginsAnchor [256]bool
+	for i := 1; i < len(text); i++ {
+		switch c := text[i]; {
+		case text[i-1] == '&' && !strings.ContainsRune(" \t\r\n\"'", rune(c)):
+			beginsAnchor[c] = true
+		case text[i-1] == '*' && beginsAnchor[c]: // In UTF-16, c is 0 both times.
+			return true
+		}
+	}
+	return false
+}
+
 // Parse reads a document as the subtree at root. Errors name the line, and wrap a *LimitError if the document
 // is too large.
 func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {

@@ -20,3 +20,20 @@ func TestAliasBombIsRefusedBeforeItIsExpanded(t *testing.T) {
 		}
 	}
 }
+
+func TestMayHaveAliases(t *testing.T) {
+	for text, want := range map[string]bool{
+		"a: &x 1\nb: *x":              true,
+		"[&-,*-]":                     true,
+		"a: !!map &0 {}\nb: {<<: *0}": true,
+		"\xff\xfe[\x00&\x00x\x00,\x00*\x00x\x00]\x00": true,
+		"\xfe\xff\x00[\x00&\x00x\x00,\x00*\x00x\x00]": true,
+		"":             false,
+		"a: &unused 1": false,
+		`{"url": "/?a=1&b=2", "team": "R & D", "cron": "*/5 * * * *", "host": "*.test"}`: false,
+	} {
+		if got := MayHaveAliases(text); got != want {
+			t.Errorf("MayHaveAliases(%q) = %t, want %t", text, got, want)
+		}
+	}
+}

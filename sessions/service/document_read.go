@@ -165,6 +165,7 @@ type documentWalk struct {
 	view      View
 	bytes     int
 	computing bool
+	planBytes int64 // the memory that the plan of a write may need, or 0 for a read
 }
 
 // each calls visit for the znodes at and below path, including the ephemeral and the unreadable ones.
@@ -187,14 +188,20 @@ func (w *documentWalk) count(bytes int) {
 	w.bytes += bytes
 	if claim := w.view.caller.Claim; w.bytes > freeWalkBytes && !w.computing && claim != nil {
 		w.computing = true
-		if ticket := claim.Enqueue(limits.Compute, 1); ticket != nil {
+		if w.planBytes > 0 {
+			claim.BeginParse(w.planBytes)
+		} else if ticket := claim.Enqueue(limits.Compute, 1); ticket != nil {
 			<-ticket.Granted()
 		}
 	}
 }
 
 func (w *documentWalk) end() {
-	if w.computing {
+	switch {
+	case !w.computing:
+	case w.planBytes > 0:
+		w.view.caller.Claim.EndParse()
+	default:
 		w.view.caller.Claim.Release(limits.Compute, 1)
 	}
 }
