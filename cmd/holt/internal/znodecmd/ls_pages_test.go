@@ -19,6 +19,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/sessions/limits"
+	"holt/tests/testutil"
 )
 
 const roundTrip = 80 * time.Millisecond
@@ -27,6 +28,9 @@ const roundTrip = 80 * time.Millisecond
 type distantTree struct {
 	fanOut   []int                   // the number of children of a znode at each level
 	problems map[string]wire.Problem // the responses for particular paths
+	// perPage, unless it is nil, returns the time that a page below /t takes if it has the link to itself.
+	perPage func(dir string) time.Duration
+	link    testutil.SlowLink
 
 	mu                              sync.Mutex // guards the counts
 	requests, inFlight, maxInFlight int
@@ -74,7 +78,11 @@ func (d *distantTree) RoundTrip(r *http.Request) (*http.Response, error) {
 	if last < d.numChildren(dir) {
 		page["next"] = strconv.Itoa(last)
 	}
-	return jsonResponse(r, http.StatusOK, "application/json", page)
+	response, err := jsonResponse(r, http.StatusOK, "application/json", page)
+	if d.perPage != nil && dir != "/t" {
+		response.Body = d.link.Carry(r.Context(), response.Body, d.perPage(dir))
+	}
+	return response, err
 }
 
 func jsonResponse(r *http.Request, status int, contentType string, body any) (*http.Response, error) {
@@ -140,6 +148,51 @@ func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// If each page would arrive in time by itself, the listing is complete, and hardly slower than one page after another.
+func TestRecursiveListingSucceedsOnASlowLink(t *testing.T) {
+	const parents = 8
+	for _, tt := range []struct {
+		name            string
+		children        int
+		perPage, wasted time.Duration
+	}{
+		{"full pages", client.DefaultPage, 2 * time.Second, time.Second},
+		{"few children with long names", 10, 2 * time.Second, 4 * time.Second},
+		{"pages that need almost a whole attempt", 10, 7 * time.Second, 9 * time.Second},
+	} {
+		tree := &distantTree{fanOut: []int{parents, tt.children}, perPage: func(string) time.Duration { return tt.perPage }}
+		var out strings.Builder
+		roundTrips, err := tree.list(t, "", &out)
+		if want := tree.listing("/t"); err != nil || out.String() != want {
+			t.Errorf("%s: Run() = %v with the output %.80q, want %.80q", tt.name, err, &out, want)
+		}
+		if took, want := time.Duration(roundTrips)*roundTrip, parents*tt.perPage+tt.wasted; took > want {
+			t.Errorf("%s: the listing took %v of virtual time, want at most %v", tt.name, took, want)
+		}
+	}
+}
+
+// After the link has stalled for a while, the requests overlap again.
+func TestRecursiveListingReadsAheadAgainAfterAStall(t *testing.T) {
+	tree := &distantTree{fanOut: []int{900, 1}, perPage: func(dir string) time.Duration {
+		if dir == "/t/1" || dir == "/t/2" {
+			return 3 * time.Second
+		}
+		return 0
+	}}
+	if roundTrips, err := tree.list(t, "", io.Discard); err != nil || roundTrips > 300 {
+		t.Errorf("Run() = %v after %d round trips, want nil after at most 300", err, roundTrips)
+	}
+}
+
+func TestRecursiveListingReportsAFrozenMemberWithinTheTimeout(t *testing.T) {
+	tree := &distantTree{fanOut: []int{50, 1}, perPage: func(string) time.Duration { return time.Hour }}
+	roundTrips, err := tree.list(t, "", io.Discard)
+	if took := time.Duration(roundTrips-1) * roundTrip; !errors.Is(err, client.Unreachable) || took > 15*time.Second {
+		t.Errorf("Run() = %v after %v, want unreachable within 15s", err, took)
 	}
 }
 
