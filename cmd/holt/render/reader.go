@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"time"
 
 	"holt/httpapi/client"
 )
@@ -20,6 +21,8 @@ const (
 	maxPreviewedBytes = MaxSnapshotBytes / 4
 	// maxConcurrentReads limits the requests that inBatches has in flight.
 	maxConcurrentReads = 12
+	// patienceDivisor derives the time for which a batch may share the link from the client's timeout.
+	patienceDivisor = 5
 	// maxEagerSnapshots is the number of snapshots after which subtrees are previewed too. A previewed subtree is downloaded
 	// twice, but each snapshot downloads all the earlier ones again.
 	maxEagerSnapshots = 3
@@ -137,7 +140,7 @@ func (r *reader) shouldPrefetch(call read) bool {
 // prefetch caches documents. It fails only in an outage, because the execution reports other errors with their positions.
 func (r *reader) prefetch(ctx context.Context, keys []documentKey) error {
 	documents := make([]cachedDocument, len(keys))
-	results := inBatches(len(keys), func(i int) (err error) {
+	results := r.inBatches(ctx, len(keys), func(ctx context.Context, i int) (err error) {
 		documents[i], err = r.readDocument(ctx, keys[i])
 		return err
 	})
@@ -159,15 +162,38 @@ func isOutage(err error) bool {
 
 // inBatches makes up to n requests in concurrent batches, and returns their results. It stops after a batch with a failure.
 // The first batches are small, because a member may audit each denial.
-func inBatches(n int, request func(i int) error) (results []error) {
-	for size := 1; len(results) < n && cmp.Or(results...) == nil; size = min(2*size, maxConcurrentReads) {
-		batch := make([]error, min(size, n-len(results)))
-		var requests sync.WaitGroup
-		for i := range batch {
-			requests.Go(func() { batch[i] = request(len(results) + i) })
+func (r *reader) inBatches(ctx context.Context, n int, request func(ctx context.Context, i int) error) (results []error) {
+	limit := maxConcurrentReads
+	for size := 1; len(results) < n && cmp.Or(results...) == nil; size = min(2*size, limit) {
+		size = min(size, n-len(results))
+		batch := r.runBatch(ctx, len(results), size, request)
+		if len(batch) < size {
+			limit = size / 2
 		}
-		requests.Wait()
 		results = append(results, batch...)
+	}
+	return results
+}
+
+// runBatch makes size requests at once. On a slow link they could all time out, although each would succeed by itself, so
+// all but the first are abandoned early. The results end before the first abandoned request.
+func (r *reader) runBatch(ctx context.Context, first, size int, request func(ctx context.Context, i int) error) []error {
+	ahead, abandon := context.WithCancel(ctx) // With a deadline, the client would blame the member.
+	defer abandon()
+	defer time.AfterFunc(r.client.Timeout()/patienceDivisor, abandon).Stop()
+	results := make([]error, size)
+	abandoned := make([]bool, size)
+	var requests sync.WaitGroup
+	for i := 1; i < size; i++ {
+		requests.Go(func() {
+			results[i] = request(ahead, first+i)
+			abandoned[i] = results[i] != nil && ahead.Err() != nil
+		})
+	}
+	results[0] = request(ctx, first)
+	requests.Wait()
+	if i := slices.Index(abandoned, true); i >= 0 {
+		return results[:i]
 	}
 	return results
 }
@@ -234,7 +260,9 @@ func (r *reader) previewScope(candidates []string, at depth) dependencies {
 // checkAbsent records whether the znodes were missing or unreadable, up to the first denial. A watch may omit unreadable
 // znodes silently, so only a direct read can tell the two cases apart.
 func (r *reader) checkAbsent(ctx context.Context, absent []absence) (allMissing bool, err error) {
-	results := inBatches(len(absent), func(i int) error { return r.confirmMissing(ctx, absent[i].path, absent[i].zxid) })
+	results := r.inBatches(ctx, len(absent), func(ctx context.Context, i int) error {
+		return r.confirmMissing(ctx, absent[i].path, absent[i].zxid)
+	})
 	for i, err := range results {
 		if err != nil && !errors.As(err, new(znodeError)) {
 			return false, err

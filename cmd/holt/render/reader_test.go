@@ -1,18 +1,25 @@
 package render
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"holt/httpapi/apitest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
 // numbered repeats text n times, and replaces each # with the number of the repetition.
@@ -107,6 +114,52 @@ func TestRenderSendsZnodeAndDocumentReadsConcurrently(t *testing.T) {
 			t.Errorf("Render(%s) = %v, want success from a server that responds once the last %d reads have arrived", action, err, n)
 		}
 	}
+}
+
+// slowDocuments is a transport on which each document takes five seconds if it has the link to itself.
+type slowDocuments struct {
+	server http.Handler
+	link   testutil.SlowLink
+}
+
+func (d *slowDocuments) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), time.Millisecond) // This ends a watch after its initial state.
+	defer cancel()
+	w := httptest.NewRecorder()
+	d.server.ServeHTTP(w, httptest.NewRequestWithContext(ctx, r.Method, r.URL.String(), nil))
+	response := w.Result()
+	response.Request = r
+	response.Header["Etag"] = response.Header["ETag"] //nolint:staticcheck // A real transport canonicalizes the name.
+	if strings.HasPrefix(r.URL.Path, "/v1/documents") {
+		response.Body = d.link.Carry(r.Context(), response.Body, 5*time.Second)
+	}
+	return response, nil
+}
+
+func TestRenderReadsDocumentsOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 8
+		node := apitest.NewNode()
+		defer node.Close()
+		api, err := node.Config().NewAPI()
+		if err != nil {
+			t.Fatal(err)
+		}
+		transport := &slowDocuments{server: api.Handler()}
+		c, err := client.New(client.Config{Endpoints: []string{"127.0.0.1:1"}, HTTP: &http.Client{Transport: transport}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for _, z := range strings.Fields(numbered("/d#= /d#/k=# ", n)) {
+			if _, err := node.Propose(t.Context(), &znode.Txn{Ops: []znode.Op{create(z)}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, want := textOf(t, c, mustParse(t, numbered(`{{(document "/d#").k}}`, n))), numbered("#", n); got != want {
+			t.Errorf("Render() = %q, want %q", got, want)
+		}
+	})
 }
 
 // countDownloads returns the number of snapshots and previews that have named a path.
