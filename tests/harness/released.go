@@ -29,8 +29,10 @@ const (
 	Release15Commit = "4b4107ee"
 	// Release16Commit is the commit of release 0.16.0.
 	Release16Commit = "96368e61"
+	// Release17Commit is the commit of release 0.17.0.
+	Release17Commit = "5f957d60"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "5f957d60"
+	PreviousCommit = "ff35ca94"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -66,6 +68,9 @@ func BuildRelease15() (*Binary, error) { return buildCommit(Release15Commit, "HO
 
 // BuildRelease16 is like BuildReleased for Release16Commit and the variable HOLT_TEST_RELEASE16.
 func BuildRelease16() (*Binary, error) { return buildCommit(Release16Commit, "HOLT_TEST_RELEASE16") }
+
+// BuildRelease17 is like BuildReleased for Release17Commit and the variable HOLT_TEST_RELEASE17.
+func BuildRelease17() (*Binary, error) { return buildCommit(Release17Commit, "HOLT_TEST_RELEASE17") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

@@ -181,7 +181,18 @@ func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 func TestReadsStayLinearizableDuringAnUpgradeAndBackAcrossANetwork(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := newMixedCluster(t, harness.BuildPrevious, harness.Env{})
+	readDuringUpgradeAndBack(t, harness.BuildPrevious)
+}
+
+// The same holds with release 0.17, whose requests for a read index do not carry the follower's term.
+func TestReadsStayLinearizableDuringAnUpgradeFromRelease17AndBack(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	readDuringUpgradeAndBack(t, harness.BuildRelease17)
+}
+
+func readDuringUpgradeAndBack(t *testing.T, build func() (*harness.Binary, error)) {
+	c := newMixedCluster(t, build, harness.Env{})
 	relayPeers(t, c.Cluster, func(*harness.Member) testutil.Relay { return testutil.Relay{RoundTrip: 10 * time.Millisecond} })
 	c.start(10)
 	c.mustSend(c.Members[0], "PUT", "/v1/znodes/counter", "")
@@ -231,6 +242,16 @@ func TestReadsStayLinearizableDuringAnUpgradeAndBackAcrossANetwork(t *testing.T)
 		}
 	}
 	c.awaitComparison(c.Members...)
+}
+
+// With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.17, downgraded and upgraded again, without losing a
+// write, a lock or an event.
+func TestAClusterGoesBackToRelease17(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildRelease17, 10, env)
+	}, 13)
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.16, downgraded and upgraded again, without losing a

@@ -48,7 +48,10 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 	// These are the names that the tests have in the previous release, which can differ from today's.
 	for suite, tests := range map[string][]string{
 		"./tests/process": {"TestTheExamplesOfTheManual", "TestShellRecipesFailSafely"},
-		"./tests/clients": {"TestPythonPackage", "TestTypeScriptPackage", "TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts"},
+		"./tests/clients": {
+			"TestThePythonPackagePassesItsTestSuite", "TestTheTypeScriptPackagePassesItsTestSuite",
+			"TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts",
+		},
 	} {
 		// An older release cannot read the backups of a newer cluster version.
 		out := run("go test -vet=off -count=1 -v -skip TestTheExamplesOfTheManual/backups.md -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
