@@ -105,7 +105,8 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 }
 
 // The steps in docs/backups.md leave a new cluster awaiting data if the backup is missing, or if the access file is
-// missing or empty. With both files, they restore the data and its policy.
+// missing or has no rules. With both files, they restore the data and its policy, even if the regular export of the rules
+// has run on the new cluster. Without their first and last command, they need no access file.
 func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
@@ -117,16 +118,21 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		return m
 	}
 	o.env["HOLT_ENDPOINTS"] = newMember("lost").Start().Ready().URL
-	o.must("holt set /app kept && holt policy set /app group:pay:cdrwa && holt access export >access.yaml && holt snapshot save backup")
+	saveRules := manualText(t, "backups.md", "Save the rules regularly with `(.*?)`")
+	o.must("holt set /app kept && holt policy set /app group:pay:cdrwa && holt snapshot save backup && " + saveRules)
 
-	rebuilt := newMember("rebuilt")
-	rebuilt.Env["HOLT_AWAIT_DATA"] = "true"
-	o.env["HOLT_ENDPOINTS"] = rebuilt.Start().Listening().URL
 	awaitsData := func() bool {
 		_, report := o.run("holt cluster --json")
 		return strings.Contains(report, `"awaiting_data":true`)
 	}
-	harness.Eventually(t, harness.SettleTime, "the new cluster awaits data", awaitsData)
+	rebuild := func(name string) {
+		m := newMember(name)
+		m.Env["HOLT_AWAIT_DATA"] = "true"
+		o.env["HOLT_ENDPOINTS"] = m.Start().Listening().URL
+		harness.Eventually(t, harness.SettleTime, "the new cluster awaits data", awaitsData)
+	}
+	rebuild("rebuilt")
+	o.run(saveRules)
 	steps := manualText(t, "backups.md", `(?s)enough memory for the whole tree:\s+(.*?)\n\n`)
 	o.wantFailure(steps, "no such file")
 	if !awaitsData() {
@@ -138,12 +144,23 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		t.Fatal("the cluster serves the tree without its rules, want it to await data")
 	}
 
-	if status, out := o.run("touch access.yaml && " + steps); status == 0 || !awaitsData() {
-		t.Fatalf("with an empty access file, the steps exited with status %d and awaiting data = %t, want a failure and true\n%s", status, awaitsData(), out)
+	for _, writeFile := range []string{"touch access.yaml", "holt access export >access.yaml"} {
+		o.must(writeFile)
+		if status, out := o.run(steps); status == 0 || !awaitsData() {
+			t.Fatalf("after %q, the steps exited with status %d and awaiting data = %t, want a failure and true\n%s",
+				writeFile, status, awaitsData(), out)
+		}
 	}
 
 	o.must("mv rules access.yaml && " + steps)
 	if got := o.must("holt get /app && holt policy get /app"); !strings.HasPrefix(got, "kept") || !strings.Contains(got, "group:pay") {
 		t.Errorf("after the steps, the data and the policy of /app are %q, want those of the lost cluster", got)
+	}
+
+	rebuild("without-rules")
+	commands := strings.Split(steps, "&&")
+	o.must("rm access.yaml tree.ndjson && " + strings.Join(commands[1:len(commands)-1], "&&"))
+	if got := o.must("holt get /app"); !strings.HasPrefix(got, "kept") {
+		t.Errorf("after the steps for a cluster without rules, /app = %q, want kept", got)
 	}
 }
