@@ -21,6 +21,8 @@ linters:
           msg: the library's transfer can block all later writes; use Node.handOver
         - pattern: ^raft\.Raft\.(Apply|ApplyLog|Barrier)$
           msg: a handover must be able to hold back every entry; use Node.submitEntry
+        - pattern: ^filepath\.(Abs|Clean|Dir|Glob|Join|Walk|WalkDir)$
+          msg: it removes ".." without regard to symbolic links; use package filename or os.DirFS
     staticcheck:
       # Disabled: style rules for the form of comments, names and error strings, and two optional rewrites.
       checks: [all, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1001, -QF1008]
@@ -48,7 +50,7 @@ linters:
           allow: [$gostd]
         background:
           list-mode: strict
-          files: ["**/raftfsm/background/*.go", "!$test"]
+          files: ["**/raftfsm/background/*.go", "**/raftfsm/filename/*.go", "!$test"]
           allow: [$gostd]
         command:
           list-mode: strict
@@ -61,7 +63,7 @@ linters:
         guard:
           list-mode: strict
           files: ["**/raftfsm/guard/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
         journal:
           list-mode: strict
           files: ["**/raftfsm/journal/*.go", "!$test"]
@@ -87,6 +89,7 @@ linters:
           files: ["**/raftfsm/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/filename
             - holt/raftfsm/background
             - holt/raftfsm/acl
             - holt/raftfsm/command
@@ -126,7 +129,7 @@ linters:
         jwt:
           list-mode: strict
           files: ["**/sessions/login/jwt/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile, holt/raftfsm/certs, holt/sessions/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/textfile, holt/raftfsm/certs, holt/sessions/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]
@@ -198,7 +201,7 @@ linters:
         zookeeper:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
+          allow: [$gostd, holt/raftfsm/filename, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
             github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
         jute:
           list-mode: strict
@@ -211,7 +214,7 @@ linters:
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/textfile, holt/httpapi/units]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/httpapi/units]
         complete:
           list-mode: strict
           files: ["**/cmd/holt/complete/*.go"]
@@ -223,7 +226,7 @@ linters:
         source: # reads plain files for both the command line and a member
           list-mode: strict
           files: ["**/cmd/holt/internal/source/*.go", "!$test"]
-          allow: [$gostd, holt/sessions/document, holt/raftfsm/textfile, holt/raftfsm/znode]
+          allow: [$gostd, holt/raftfsm/filename, holt/sessions/document, holt/raftfsm/textfile, holt/raftfsm/znode]
         document:
           list-mode: strict
           files: ["**/sessions/document/*.go", "**/sessions/document/yamlfile/*.go", "!$test"]
@@ -240,13 +243,14 @@ linters:
         backup:
           list-mode: strict
           files: ["**/cmd/holt/backup/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/shellwords,
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/shellwords,
             holt/raftfsm/znode, filippo.io/age, github.com/minio/minio-go/v7, gopkg.in/ini.v1]
         member: # wires the packages of a server together, independently of the command line
           list-mode: strict
           files: ["**/cmd/holt/member/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/filename
             - holt/raftfsm/background
             - holt/cmd/holt/atomicfile
             - holt/cmd/holt/backup
@@ -282,11 +286,11 @@ linters:
         prompt:
           list-mode: strict
           files: ["**/cmd/holt/prompt/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/complete, golang.org/x/term]
+          allow: [$gostd, holt/raftfsm/filename, holt/cmd/holt/complete, golang.org/x/term]
         demo:
           list-mode: strict
           files: ["**/cmd/holt/demo/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/httpapi/client, holt/httpapi/wire]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/httpapi/client, holt/httpapi/wire]
         main: # lists the subcommands, and is the only package that may import their groups
           list-mode: strict
           files: ["**/cmd/holt/*.go", "!$test"]
@@ -296,6 +300,7 @@ linters:
           files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go"]
           allow:
             - $gostd
+            - holt/raftfsm/filename
             - holt/raftfsm/background
             - holt/cmd/holt/atomicfile
             - holt/cmd/holt/access
@@ -331,6 +336,7 @@ linters:
           files: ["**/cmd/holt/internal/membercmd/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/filename
             - holt/cmd/holt/internal/cli$
             - holt/cmd/holt/member
             - holt/cmd/holt/plural
@@ -377,6 +383,9 @@ linters:
         linters: [errcheck] # a test that ignores an error fails on a later check
       - path: raftfsm/(guard|peer)/.*_test\.go
         linters: [forbidigo] # these tests run the bare library
+      - path: _test\.go|test/|tests/|raftfsm/filename/
+        text: use package filename # tests choose their own file names
+        linters: [forbidigo]
       - text: AppendEntriesRequest\).Leader is deprecated # the library itself still sends it
         linters: [staticcheck]
       - path: (peertest|raftfsmtest|apitest|clienttest|processtest)/

@@ -7,12 +7,12 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/command"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 
@@ -104,24 +104,24 @@ func (r *readdressing) read() error {
 			r.at, r.newest = i, raft.DecodeConfiguration(l.Data)
 		}
 	}
-	if err := readJSON(r.store, filepath.Join(r.dir, MembersFile), &r.members); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := readJSON(r.store, filename.Join(r.dir, MembersFile), &r.members); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err := readJSON(r.store, filepath.Join(r.dir, JoinFile), &r.join); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := readJSON(r.store, filename.Join(r.dir, JoinFile), &r.join); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
 func (r *readdressing) readSnapshots() error {
-	dir := filepath.Join(r.dir, guard.SnapshotDir)
+	dir := filename.Join(r.dir, guard.SnapshotDir)
 	names, err := snapshotNames(dir)
 	if err != nil {
 		return err
 	}
 	r.metas = make(map[string]*meta)
 	for _, n := range names {
-		path := filepath.Join(dir, n.name, guard.SnapshotMetaFile)
+		path := filename.Join(dir, n.name, guard.SnapshotMetaFile)
 		m := &meta{}
 		if err := readJSON(r.store, path, &m.fields); err != nil {
 			return err
@@ -203,7 +203,7 @@ func (r *readdressing) write() error {
 			return err
 		}
 		m.fields[configurationField] = b
-		if err := errors.Join(guard.WriteJSON(path, m.fields), syncDir(filepath.Dir(path))); err != nil {
+		if err := errors.Join(guard.WriteJSON(path, m.fields), syncDir(filename.Dir(path))); err != nil {
 			return err
 		}
 	}
@@ -224,7 +224,7 @@ func (r *readdressing) writeLists() error {
 				list = append(list, m)
 			}
 		}
-		if err := writeMembers(filepath.Join(r.dir, MembersFile), list); err != nil {
+		if err := writeMembers(filename.Join(r.dir, MembersFile), list); err != nil {
 			return err
 		}
 	}
@@ -243,7 +243,7 @@ func (r *readdressing) writeLists() error {
 	if len(list) > 0 { // otherwise all listed members were removed, and the old list is harmless
 		r.join.Members = list
 	}
-	return guard.WriteJSON(filepath.Join(r.dir, JoinFile), r.join)
+	return guard.WriteJSON(filename.Join(r.dir, JoinFile), r.join)
 }
 
 // syncDir makes the entries of a directory durable.

@@ -9,13 +9,13 @@ import (
 	"log/slog"
 	"math"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
@@ -161,7 +161,7 @@ func (r *Recovery) lift(s *znode.State) znode.Zxid {
 func (r *Recovery) findSelf(conf raft.Configuration) error {
 	name := r.store.Identity.Name
 	var listed []Member // empty for a member that joined, whose Raft address includes its URL
-	if err := readJSON(r.store, filepath.Join(r.cfg.Dir, MembersFile), &listed); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := readJSON(r.store, filename.Join(r.cfg.Dir, MembersFile), &listed); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	byName := make(map[string]Member)
@@ -243,7 +243,7 @@ func (r *Recovery) writeState() error {
 	if r.view == nil {
 		return nil // written by an earlier attempt
 	}
-	if _, err := guard.ReapTmp(filepath.Join(r.cfg.Dir, guard.SnapshotDir)); err != nil {
+	if _, err := guard.ReapTmp(filename.Join(r.cfg.Dir, guard.SnapshotDir)); err != nil {
 		return err
 	}
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(r.plan.Self.Name), Address: raft.ServerAddress(r.plan.Self.RaftAddr)}
@@ -279,7 +279,7 @@ func (r *Recovery) dropLog() error {
 
 // dropSnapshots deletes all snapshots except the recovered one. The others are useless without the log.
 func (r *Recovery) dropSnapshots() error {
-	dir := filepath.Join(r.cfg.Dir, guard.SnapshotDir)
+	dir := filename.Join(r.cfg.Dir, guard.SnapshotDir)
 	names, err := snapshotNames(dir)
 	if err != nil {
 		return err
@@ -297,7 +297,7 @@ func (r *Recovery) dropSnapshots() error {
 		if n.index == r.index && n.term == r.term {
 			continue
 		}
-		if err := os.RemoveAll(filepath.Join(dir, n.name)); err != nil {
+		if err := os.RemoveAll(filename.Join(dir, n.name)); err != nil {
 			return err
 		}
 	}
@@ -305,10 +305,10 @@ func (r *Recovery) dropSnapshots() error {
 }
 
 func (r *Recovery) writeList() error {
-	if err := guard.WriteJSON(filepath.Join(r.cfg.Dir, MembersFile), []Member{r.plan.Self}); err != nil {
+	if err := guard.WriteJSON(filename.Join(r.cfg.Dir, MembersFile), []Member{r.plan.Self}); err != nil {
 		return err
 	}
-	if err := os.Remove(filepath.Join(r.cfg.Dir, JoinFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(filename.Join(r.cfg.Dir, JoinFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	dir, err := os.Open(r.cfg.Dir)
@@ -398,7 +398,7 @@ func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed
 	case errors.As(err, new(*guard.StoreError)):
 		return nil, err
 	case err != nil:
-		return nil, guard.Damaged(filepath.Join(dir, guard.BoltFile), err, "the log cannot be read to its end")
+		return nil, guard.Damaged(filename.Join(dir, guard.BoltFile), err, "the log cannot be read to its end")
 	}
 	h.view = f.progress.latest.Load()
 	return h, nil

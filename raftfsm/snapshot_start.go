@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
@@ -48,7 +48,7 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 	}
 	if newest > 0 {
 		failed = errors.Join(failed, unlistedSnapshots(list, snaps, dir))
-		return nil, guard.Damaged(filepath.Join(dir, guard.SnapshotDir), failed, "the newest snapshot, up to %d, cannot be read", newest)
+		return nil, guard.Damaged(filename.Join(dir, guard.SnapshotDir), failed, "the newest snapshot, up to %d, cannot be read", newest)
 	}
 	return nil, checkLogGap(dir, 0, first, last)
 }
@@ -58,7 +58,7 @@ func unlistedSnapshots(list []*raft.SnapshotMeta, snaps raft.SnapshotStore, dir 
 	if dir == "" {
 		return nil
 	}
-	names, reasons := snapshotNames(filepath.Join(dir, guard.SnapshotDir))
+	names, reasons := snapshotNames(filename.Join(dir, guard.SnapshotDir))
 	for _, n := range names {
 		if slices.ContainsFunc(list, func(meta *raft.SnapshotMeta) bool { return meta.ID == n.name }) {
 			continue
@@ -83,7 +83,7 @@ func newestIndex(list []*raft.SnapshotMeta, dir string) (newest uint64, err erro
 	if dir == "" {
 		return newest, nil
 	}
-	names, err := snapshotNames(filepath.Join(dir, guard.SnapshotDir))
+	names, err := snapshotNames(filename.Join(dir, guard.SnapshotDir))
 	for _, n := range names {
 		newest = max(newest, n.index)
 	}
@@ -93,7 +93,7 @@ func newestIndex(list []*raft.SnapshotMeta, dir string) (newest uint64, err erro
 // checkLogGap returns an error if there is a gap between index known and the start of the log.
 func checkLogGap(dir string, known, first, last uint64) error {
 	if last > known && first > known+1 {
-		return guard.Damaged(filepath.Join(dir, guard.BoltFile), nil, "the log begins at %d, but snapshots cover only the entries up to %d", first, known)
+		return guard.Damaged(filename.Join(dir, guard.BoltFile), nil, "the log begins at %d, but snapshots cover only the entries up to %d", first, known)
 	}
 	return nil
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/command"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 
@@ -66,7 +66,7 @@ type FolderConfig struct {
 
 // Lived reports whether a member has ever started in dir.
 func Lived(dir string) (bool, error) {
-	_, err := os.Stat(filepath.Join(dir, guard.IdentityFile))
+	_, err := os.Stat(filename.Join(dir, guard.IdentityFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
@@ -103,7 +103,7 @@ func OpenFolder(cfg FolderConfig) (*Folder, error) {
 // firstStart prepares a new directory. It must run before the identity is written, because the choice between
 // bootstrapping and joining is final from then on.
 func firstStart(cfg FolderConfig, want *guard.Identity) error {
-	path := filepath.Join(cfg.Dir, JoinFile)
+	path := filename.Join(cfg.Dir, JoinFile)
 	if cfg.Join == nil {
 		if err := ValidateMembers(cfg.Members); err != nil {
 			return err
@@ -154,14 +154,14 @@ func (j *Join) list() (ms []Member) {
 // loadMemberList loads the stored member list, or stores first on the first start.
 func (f *Folder) loadMemberList(first []Member) (err error) {
 	var j Join
-	switch err := readJSON(f.store, filepath.Join(f.Dir, JoinFile), &j); {
+	switch err := readJSON(f.store, filename.Join(f.Dir, JoinFile), &j); {
 	case err == nil:
 		f.Joined, f.Members = true, j.list()
 		return ValidateMembers(f.Members)
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
-	f.Members, err = loadOrStoreMembers(f.store, filepath.Join(f.Dir, MembersFile), first)
+	f.Members, err = loadOrStoreMembers(f.store, filename.Join(f.Dir, MembersFile), first)
 	return err
 }
 
@@ -176,7 +176,7 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	reaped, err := guard.ReapTmp(filepath.Join(f.Dir, guard.SnapshotDir))
+	reaped, err := guard.ReapTmp(filename.Join(f.Dir, guard.SnapshotDir))
 	if err != nil {
 		return err
 	}

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/background"
 	"holt/raftfsm/command"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
@@ -132,7 +132,7 @@ func CheckFolder(dir string) error {
 // verifyFolder runs the checks that opening the store leaves out.
 func verifyFolder(store *guard.Store, dir string) error {
 	for _, name := range []string{MembersFile, JoinFile} {
-		if err := readJSON(store, filepath.Join(dir, name), new(json.RawMessage)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := readJSON(store, filename.Join(dir, name), new(json.RawMessage)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}

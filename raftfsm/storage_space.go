@@ -6,13 +6,13 @@ import (
 	"log/slog"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"holt/raftfsm/background"
 	"holt/raftfsm/command"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
@@ -121,7 +121,7 @@ func checkDataFiles(dir string) error {
 		return nil
 	}
 	for _, name := range []string{guard.BoltFile, guard.JournalFile, guard.IdentityFile} {
-		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filename.Join(dir, name)); errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -82,7 +83,7 @@ func checkFreelist(path string) error {
 // upgrade the directory, so the version that wrote it can still open it. A directory from before the journal has no Store,
 // so it gets only the checks of OpenStore.
 func CheckFolder(dir string, more ...func(*Store) error) error {
-	have, err := readIdentity(filepath.Join(dir, IdentityFile))
+	have, err := readIdentity(filename.Join(dir, IdentityFile))
 	if err != nil {
 		return err
 	}

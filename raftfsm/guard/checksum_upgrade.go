@@ -3,10 +3,11 @@ package guard
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/filename"
 )
 
 // The limits of the entries that AddChecksums rewrites in one transaction. They bound its memory and its need for free space.
@@ -31,7 +32,7 @@ func (s *Store) verifyChecksumsPresent() error {
 	if !s.HasChecksums() {
 		return nil
 	}
-	if _, err := readJSONFile(filepath.Join(s.dir, IdentityFile), true); err != nil {
+	if _, err := readJSONFile(filename.Join(s.dir, IdentityFile), true); err != nil {
 		return err
 	}
 	if keys := s.db.keysWithoutChecksum(); len(keys) > 0 {
@@ -86,7 +87,7 @@ func (s *Store) addChecksums(check func(*raft.Log) error, jsonFiles []string) er
 		return err
 	}
 	for _, name := range append(jsonFiles, IdentityFile) {
-		paths = append(paths, filepath.Join(s.dir, name))
+		paths = append(paths, filename.Join(s.dir, name))
 	}
 	for _, path := range paths {
 		if err := addFileChecksum(s.files, path); err != nil {

@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
+
+	"holt/raftfsm/filename"
 )
 
 // lockRetryEvery is the pause between two attempts to lock a directory.
@@ -20,7 +21,7 @@ const lockRetryEvery = 50 * time.Millisecond
 // moment would write to the journal of a running member. On a file system that cannot lock a directory, such as NFS,
 // only bbolt's lock applies.
 func lockDirectoryOf(path string) (*os.File, error) {
-	dir, err := os.Open(filepath.Dir(path))
+	dir, err := os.Open(filename.Dir(path))
 	if err != nil {
 		return nil, fmt.Errorf("lock the data directory: %w", err)
 	}

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+
+	"holt/raftfsm/filename"
 )
 
 // files abstracts the operations on directory entries. The contents of a file are durable once the file is synced, and
@@ -41,7 +42,7 @@ func makeDurable(names files, dir string) error {
 	if err := names.SyncDir(dir); err != nil {
 		return err
 	}
-	snapshots := filepath.Join(dir, SnapshotDir)
+	snapshots := filename.Join(dir, SnapshotDir)
 	all, err := os.ReadDir(snapshots)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -51,7 +52,7 @@ func makeDurable(names files, dir string) error {
 	}
 	for _, s := range all {
 		if s.IsDir() {
-			if err := names.SyncDir(filepath.Join(snapshots, s.Name())); err != nil {
+			if err := names.SyncDir(filename.Join(snapshots, s.Name())); err != nil {
 				return err
 			}
 		}
@@ -62,7 +63,7 @@ func makeDurable(names files, dir string) error {
 // syncParent makes the entry of dir in its parent directory durable. If the process may traverse the parent but not
 // read it, the parent cannot be opened, and syncParent syncs the whole file system instead.
 func syncParent(names files, dir string) error {
-	err := names.SyncDir(filepath.Dir(dir))
+	err := names.SyncDir(filename.Join(dir, ".."))
 	if errors.Is(err, os.ErrPermission) {
 		return syncDisk(dir)
 	}
@@ -91,7 +92,7 @@ func writeFile(names files, path string, b []byte) error {
 	if err := names.Rename(tmp, path); err != nil {
 		return err
 	}
-	return names.SyncDir(filepath.Dir(path))
+	return names.SyncDir(filename.Dir(path))
 }
 
 func writeSynced(path string, b []byte) error {

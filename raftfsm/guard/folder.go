@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/filename"
 	"holt/raftfsm/journal"
 )
 
@@ -85,7 +85,7 @@ func (s *Store) Shrink() error { return s.db.Shrink() }
 func OpenStore(dir string, want Identity) (*Store, error) { return openStore(osFiles{}, dir, want) }
 
 func openStore(names files, dir string, want Identity) (*Store, error) {
-	have, err := readIdentity(filepath.Join(dir, IdentityFile))
+	have, err := readIdentity(filename.Join(dir, IdentityFile))
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func openExisting(names files, dir string, have, want Identity) (*Store, error) 
 
 // checkIdentity rejects a directory that belongs to a different member or cluster, or that has an unfinished recovery.
 func checkIdentity(dir string, have, want Identity) error {
-	idPath := filepath.Join(dir, IdentityFile)
+	idPath := filename.Join(dir, IdentityFile)
 	if want.Name != "" && want.Name != have.Name {
 		return refuse(ReasonName, idPath, nil, "the data directory belongs to member %q, not %q", have.Name, want.Name)
 	}
@@ -135,7 +135,7 @@ func openAndUpgrade(names files, dir string, have Identity) (*Store, error) {
 // openLog opens and verifies raft.db in a directory that has an identity file, and makes the directory's contents
 // durable.
 func openLog(names files, dir string, have Identity) (*Bolt, error) {
-	dbPath := filepath.Join(dir, BoltFile)
+	dbPath := filename.Join(dir, BoltFile)
 	size, err := fileSize(dbPath)
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func createStore(names files, dir string, want Identity) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
-	dbPath := filepath.Join(dir, BoltFile)
+	dbPath := filename.Join(dir, BoltFile)
 	if err := checkNoLeftovers(dir, dbPath); err != nil {
 		return nil, err
 	}
@@ -188,12 +188,12 @@ func createStore(names files, dir string, want Identity) (*Store, error) {
 // checkNoLeftovers rejects a directory without an identity file if it contains snapshots or a damaged raft.db. It runs
 // before raft.db is opened.
 func checkNoLeftovers(dir, dbPath string) error {
-	snapshots, err := os.ReadDir(filepath.Join(dir, SnapshotDir))
+	snapshots, err := os.ReadDir(filename.Join(dir, SnapshotDir))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
 	if len(snapshots) > 0 {
-		return refuse(ReasonForeign, filepath.Join(dir, SnapshotDir), nil, "the data directory contains snapshots but no identity file")
+		return refuse(ReasonForeign, filename.Join(dir, SnapshotDir), nil, "the data directory contains snapshots but no identity file")
 	}
 	size, err := fileSize(dbPath)
 	if err != nil || size == 0 {
@@ -206,7 +206,7 @@ func checkNoLeftovers(dir, dbPath string) error {
 // initIdentity generates a store ID and creates the journal and the identity file. The caller has opened db, so the
 // directory is locked.
 func initIdentity(names files, dir string, db *Bolt, want Identity) (Identity, error) {
-	idPath := filepath.Join(dir, IdentityFile)
+	idPath := filename.Join(dir, IdentityFile)
 	other, err := readIdentity(idPath)
 	if err != nil {
 		return Identity{}, err
@@ -219,7 +219,7 @@ func initIdentity(names files, dir string, db *Bolt, want Identity) (Identity, e
 		return Identity{}, fmt.Errorf("read raft.db: %w", err)
 	}
 	if used {
-		return Identity{}, refuse(ReasonForeign, filepath.Join(dir, BoltFile), nil, "the file contains Raft state, but the data directory has no identity file")
+		return Identity{}, refuse(ReasonForeign, filename.Join(dir, BoltFile), nil, "the file contains Raft state, but the data directory has no identity file")
 	}
 	random := make([]byte, storeIDBytes)
 	if _, err := rand.Read(random); err != nil {

@@ -3,7 +3,8 @@ package guard
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
+
+	"holt/raftfsm/filename"
 )
 
 // Recovery describes the target of a recovery, which turns a member into a new single-member cluster. It is recorded in
@@ -20,7 +21,7 @@ type Recovery struct {
 // OpenToRecover opens an existing data directory of any member, even if it has an unfinished recovery. It checks for
 // damage in the same way as OpenStore.
 func OpenToRecover(dir string) (*Store, error) {
-	have, err := readIdentity(filepath.Join(dir, IdentityFile))
+	have, err := readIdentity(filename.Join(dir, IdentityFile))
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +55,7 @@ func (s *Store) EndRecovery() error {
 
 // replaceIdentity rewrites the identity file and updates s.Identity.
 func (s *Store) replaceIdentity(id Identity) error {
-	if err := writeIdentity(s.files, filepath.Join(s.dir, IdentityFile), id); err != nil {
+	if err := writeIdentity(s.files, filename.Join(s.dir, IdentityFile), id); err != nil {
 		return err
 	}
 	s.Identity = id

@@ -5,18 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/filename"
 	"holt/raftfsm/journal"
 )
 
 // openJournal opens the directory's journal in front of db. It converts panics in db to errors, as package journal
 // requires.
 func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log, error) {
-	path := filepath.Join(dir, JournalFile)
+	path := filename.Join(dir, JournalFile)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, refuse(ReasonDamaged, path, nil, "the journal, which holds the newest log entries, is missing")
@@ -53,7 +53,7 @@ func createJournal(dir, store string) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, JournalFile), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filename.Join(dir, JournalFile), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
 		return fmt.Errorf("create the journal: %w", err)
 	}
@@ -65,8 +65,8 @@ func createJournal(dir, store string) error {
 
 // LogBytes returns the size of a member's log on disk, including the space that deleted entries still occupy.
 func LogBytes(dir string) (int64, error) {
-	db, err1 := fileSize(filepath.Join(dir, BoltFile))
-	newest, err2 := fileSize(filepath.Join(dir, JournalFile))
+	db, err1 := fileSize(filename.Join(dir, BoltFile))
+	newest, err2 := fileSize(filename.Join(dir, JournalFile))
 	return db + newest, errors.Join(err1, err2)
 }
 
@@ -81,7 +81,7 @@ func addJournal(names files, dir string, id *Identity) error {
 		return err
 	}
 	id.journaled = true
-	return writeIdentity(names, filepath.Join(dir, IdentityFile), *id)
+	return writeIdentity(names, filename.Join(dir, IdentityFile), *id)
 }
 
 // journalID converts a hex store ID to the binary form that the journal stores.

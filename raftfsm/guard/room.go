@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
 	"syscall"
+
+	"holt/raftfsm/filename"
 )
 
 // FreeBytes returns the free space that is available to this process on the file system that contains path.
@@ -31,10 +34,13 @@ func CapacityBytes(path string) uint64 {
 // UsedBytes returns the disk space that the files below dir occupy. It leaves out those that it cannot examine.
 func UsedBytes(dir string) (total int64) {
 	const blockBytes = 512
-	dir, _ = filepath.EvalSymlinks(dir)
-	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return 0
+	}
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, _ error) error {
 		var stat syscall.Stat_t
-		if syscall.Lstat(path, &stat) == nil {
+		if syscall.Lstat(filename.Join(dir, name), &stat) == nil {
 			total += stat.Blocks * blockBytes
 		}
 		return nil

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -63,7 +64,7 @@ func (b *Bolt) Shrink() error {
 	}
 	err = b.files.Rename(replacement, b.path)
 	if err == nil {
-		err = b.files.SyncDir(filepath.Dir(b.path))
+		err = b.files.SyncDir(filename.Dir(b.path))
 	}
 	if err != nil {
 		return errors.Join(err, small.Close(), old.Close())

@@ -3,11 +3,13 @@ package guard
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/filename"
 )
 
 // SnapFiles wraps raft.FileSnapshotStore and removes the files of failed snapshots. On a full disk, the library leaves
@@ -23,12 +25,16 @@ type SnapFiles struct {
 
 // NewSnapFiles returns a store that keeps up to retain snapshots in the given data directory.
 func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(folder, retain, logger)
+	resolved, err := filename.ResolveParents(folder)
+	if err != nil {
+		return nil, fmt.Errorf("open the snapshot store: %w", err)
+	}
+	files, err := raft.NewFileSnapshotStoreWithLogger(resolved, retain, logger)
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshot store: %w", err)
 	}
 	return &SnapFiles{
-		FileSnapshotStore: files, dir: filepath.Join(folder, SnapshotDir), retain: retain, logger: logger,
+		FileSnapshotStore: files, dir: filename.Join(folder, SnapshotDir), retain: retain, logger: logger,
 		checksumRequired: func() bool { return false },
 	}, nil
 }
@@ -37,23 +43,23 @@ func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, e
 func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	inner, err := s.FileSnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil {
-		left, _ := filepath.Glob(filepath.Join(s.dir, fmt.Sprintf("%d-%d-*%s", term, index, tmpSuffix)))
-		for _, path := range left {
-			err = errors.Join(err, os.RemoveAll(path))
+		left, _ := fs.Glob(os.DirFS(s.dir), fmt.Sprintf("%d-%d-*%s", term, index, tmpSuffix))
+		for _, name := range left {
+			err = errors.Join(err, os.RemoveAll(filename.Join(s.dir, name)))
 		}
 		return nil, err
 	}
-	path := filepath.Join(s.dir, inner.ID())
+	path := filename.Join(s.dir, inner.ID())
 	// The umask has no effect below a directory with a default ACL.
-	if err := restrictSnapshot(path+tmpSuffix, deniedByLog(filepath.Dir(s.dir))); err != nil {
+	if err := restrictSnapshot(path+tmpSuffix, deniedByLog(filename.Dir(s.dir))); err != nil {
 		s.logger.Warn("other users may be able to read the new snapshot", "error", err)
 	}
-	state, err := os.OpenFile(filepath.Join(path+tmpSuffix, stateFile), os.O_WRONLY, 0)
+	state, err := os.OpenFile(filename.Join(path+tmpSuffix, stateFile), os.O_WRONLY, 0)
 	if err != nil {
 		return nil, errors.Join(err, inner.Cancel(), os.RemoveAll(path+tmpSuffix))
 	}
 	sink := &fileSink{inner, path, state}
-	if err := os.WriteFile(filepath.Join(path+tmpSuffix, pendingMetaFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(filename.Join(path+tmpSuffix, pendingMetaFile), nil, 0o600); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	if err := (osFiles{}).SyncDir(path + tmpSuffix); err != nil {
@@ -69,7 +75,7 @@ func (s *SnapFiles) DropOlder() error {
 		return err
 	}
 	for _, old := range list[1:] {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, old.ID)))
+		err = errors.Join(err, os.RemoveAll(filename.Join(s.dir, old.ID)))
 	}
 	return err
 }
@@ -78,7 +84,7 @@ func (s *SnapFiles) DropOlder() error {
 const stateFile = "state.bin"
 
 // SnapshotFile returns the path of the file that holds the data of a snapshot in the data directory dir.
-func SnapshotFile(dir, id string) string { return filepath.Join(dir, SnapshotDir, id, stateFile) }
+func SnapshotFile(dir, id string) string { return filename.Join(dir, SnapshotDir, id, stateFile) }
 
 // fileSink is a snapshot being written.
 type fileSink struct {
@@ -94,7 +100,7 @@ func (s *fileSink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return s.clean(err)
 	}
-	err := addFileChecksum(osFiles{}, filepath.Join(s.path, SnapshotMetaFile))
+	err := addFileChecksum(osFiles{}, filename.Join(s.path, SnapshotMetaFile))
 	if isCleanDiskFull(err) {
 		err = nil // The snapshot is needed to free space. Its checksum stays pending until the next start.
 	}

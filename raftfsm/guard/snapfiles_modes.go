@@ -4,8 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
+
+	"holt/raftfsm/filename"
 )
 
 // The library leaves the mode of a snapshot's files to the umask, although they hold the whole tree and the data
@@ -16,7 +17,7 @@ import (
 // The permission to search a directory goes with the permission to read. Without a log, all bits are denied.
 func deniedByLog(dir string) fs.FileMode {
 	const groupAndOthers, read = 0o077, 0o044
-	info, err := os.Stat(filepath.Join(dir, BoltFile))
+	info, err := os.Stat(filename.Join(dir, BoltFile))
 	if err != nil {
 		return groupAndOthers
 	}
@@ -36,14 +37,14 @@ func RestrictUmask(dir string) {
 // RestrictSnapshots removes the permissions that the log lacks from the files of all snapshots in the data directory dir,
 // including unfinished ones. It continues after a failure, and changes no directory.
 func RestrictSnapshots(dir string) error {
-	snapshots, err := os.ReadDir(filepath.Join(dir, SnapshotDir))
+	snapshots, err := os.ReadDir(filename.Join(dir, SnapshotDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	denied := deniedByLog(dir)
 	for _, snapshot := range snapshots {
 		if snapshot.IsDir() {
-			err = errors.Join(err, restrictSnapshot(filepath.Join(dir, SnapshotDir, snapshot.Name()), denied))
+			err = errors.Join(err, restrictSnapshot(filename.Join(dir, SnapshotDir, snapshot.Name()), denied))
 		}
 	}
 	return err
@@ -52,7 +53,7 @@ func RestrictSnapshots(dir string) error {
 // restrictSnapshot removes the denied permissions from the files of the snapshot at path.
 func restrictSnapshot(path string, denied fs.FileMode) (failures error) {
 	for _, name := range []string{stateFile, SnapshotMetaFile} {
-		file := filepath.Join(path, name)
+		file := filename.Join(path, name)
 		info, err := os.Lstat(file) // This fails in a directory such as lost+found.
 		if err == nil && info.Mode().IsRegular() && info.Mode()&denied != 0 {
 			failures = errors.Join(failures, os.Chmod(file, info.Mode()&^denied))

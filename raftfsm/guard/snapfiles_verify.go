@@ -17,6 +17,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/filename"
 )
 
 // SnapshotMetaFile is the library's name for the file that describes a snapshot, including its configuration.
@@ -50,31 +52,31 @@ func snapshotIDs(dir string) (ids []string, err error) {
 // isStray reports whether a directory among the snapshots is one that the member did not create: a copy of another one, or
 // something like lost+found. A snapshot whose own name was damaged is neither.
 func isStray(dir, name string) bool {
-	b, err := os.ReadFile(filepath.Join(dir, name, SnapshotMetaFile))
+	b, err := os.ReadFile(filename.Join(dir, name, SnapshotMetaFile))
 	if err != nil {
-		_, stateErr := os.Lstat(filepath.Join(dir, name, stateFile))
+		_, stateErr := os.Lstat(filename.Join(dir, name, stateFile))
 		return stateErr != nil && !unicode.IsDigit(rune(name[0]))
 	}
 	var meta struct{ ID string }
 	if json.Unmarshal(b, &meta) != nil || meta.ID == name {
 		return false
 	}
-	original, err := os.ReadFile(filepath.Join(dir, filepath.Base(meta.ID), SnapshotMetaFile))
+	original, err := os.ReadFile(filename.Join(dir, filepath.Base(meta.ID), SnapshotMetaFile))
 	return err == nil && bytes.Equal(bytes.TrimSpace(original), bytes.TrimSpace(b)) // Only the original may have got its checksum.
 }
 
 // checksumPending reports whether the metadata of the snapshot at path is about to get its checksum.
 func checksumPending(path string) bool {
-	_, err := os.Lstat(filepath.Join(path, pendingMetaFile))
+	_, err := os.Lstat(filename.Join(path, pendingMetaFile))
 	return err == nil
 }
 
 // finishedSnapshotMetaFiles returns the paths of the metadata files in the data directory dir that no one is about to replace.
 func finishedSnapshotMetaFiles(dir string) (paths []string, err error) {
-	ids, err := snapshotIDs(filepath.Join(dir, SnapshotDir))
+	ids, err := snapshotIDs(filename.Join(dir, SnapshotDir))
 	for _, id := range ids {
-		if path := filepath.Join(dir, SnapshotDir, id); !checksumPending(path) {
-			paths = append(paths, filepath.Join(path, SnapshotMetaFile))
+		if path := filename.Join(dir, SnapshotDir, id); !checksumPending(path) {
+			paths = append(paths, filename.Join(path, SnapshotMetaFile))
 		}
 	}
 	return paths, err
@@ -90,7 +92,7 @@ func (s *Store) Snapshots(retain int, logger hclog.Logger) (*SnapFiles, error) {
 	snaps.checksumRequired = s.HasChecksums
 	ids, err := snapshotIDs(snaps.dir)
 	for _, id := range ids {
-		path := filepath.Join(snaps.dir, id)
+		path := filename.Join(snaps.dir, id)
 		// The name is the only evidence of how far a snapshot reaches if it cannot be read, so it has to be right.
 		if _, err := snaps.readMeta(id); errors.Is(err, errSnapshotName) {
 			return nil, err
@@ -98,7 +100,7 @@ func (s *Store) Snapshots(retain int, logger hclog.Logger) (*SnapFiles, error) {
 		if !checksumPending(path) {
 			continue
 		}
-		if err := addFileChecksum(s.files, filepath.Join(path, SnapshotMetaFile)); err != nil && !isCleanDiskFull(err) {
+		if err := addFileChecksum(s.files, filename.Join(path, SnapshotMetaFile)); err != nil && !isCleanDiskFull(err) {
 			return nil, err
 		}
 	}
@@ -109,8 +111,8 @@ var errSnapshotName = errors.New("the name of the snapshot does not match its me
 
 // readMeta returns the verified metadata of a snapshot.
 func (s *SnapFiles) readMeta(id string) (*snapshotMeta, error) {
-	path := filepath.Join(s.dir, id, SnapshotMetaFile)
-	required := s.checksumRequired() && !checksumPending(filepath.Dir(path)) // This must be decided before the file is read.
+	path := filename.Join(s.dir, id, SnapshotMetaFile)
+	required := s.checksumRequired() && !checksumPending(filename.Dir(path)) // This must be decided before the file is read.
 	b, err := readJSONFile(path, required)
 	if err != nil {
 		return nil, err
@@ -154,7 +156,7 @@ func (s *SnapFiles) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	path := filepath.Join(s.dir, id, stateFile)
+	path := filename.Join(s.dir, id, stateFile)
 	if info, err := os.Stat(path); err == nil && info.Size() != meta.Size {
 		return nil, nil, fmt.Errorf("%s has %d bytes, but %s says %d", path, info.Size(), SnapshotMetaFile, meta.Size)
 	}
@@ -196,7 +198,7 @@ func (s *SnapFiles) Verify() error {
 			return err
 		}
 		if err != nil {
-			return refuse(ReasonDamaged, filepath.Join(s.dir, id), err, "the snapshot is damaged")
+			return refuse(ReasonDamaged, filename.Join(s.dir, id), err, "the snapshot is damaged")
 		}
 		if err := state.Close(); err != nil {
 			return err

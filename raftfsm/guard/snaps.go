@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/filename"
 )
 
 // tmpSuffix marks a file or snapshot directory that is still being written. raft.FileSnapshotStore uses the same
@@ -122,7 +123,7 @@ func ReapTmp(dir string) ([]string, error) {
 		if !e.IsDir() || !strings.HasSuffix(e.Name(), tmpSuffix) {
 			continue
 		}
-		if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
+		if err := os.RemoveAll(filename.Join(dir, e.Name())); err != nil {
 			return reaped, fmt.Errorf("remove an unfinished snapshot: %w", err)
 		}
 		reaped = append(reaped, e.Name())

@@ -2,7 +2,8 @@ package guard
 
 import (
 	"errors"
-	"path/filepath"
+
+	"holt/raftfsm/filename"
 )
 
 // keySnapshot is the key of the index that the newest snapshot must reach. Normally the start of the log shows that a
@@ -39,7 +40,7 @@ func (s *Store) CheckNewestSnapshot(index uint64) error {
 	}
 	required, err := s.requiredSnapshot()
 	if err == nil && required > index {
-		return refuse(ReasonDamaged, filepath.Join(s.dir, SnapshotDir), nil, "the snapshot that ends at entry %d is missing", required)
+		return refuse(ReasonDamaged, filename.Join(s.dir, SnapshotDir), nil, "the snapshot that ends at entry %d is missing", required)
 	}
 	return err
 }

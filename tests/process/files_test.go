@@ -4,10 +4,12 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 
+	"holt/sessions/login/jwt/jwttest"
 	"holt/tests/harness"
 )
 
@@ -101,4 +103,55 @@ func TestEveryWrittenFileIsPrivate(t *testing.T) {
 		expectPrivateContents(t, lagging.Dir, "snapshots/*/state.bin")
 		stopAndCheck(lagging.Start().Ready())
 	})
+}
+
+// Behind a symbolic link, ".." leads to the parent of the link's target, in a member's settings and in arguments. holt
+// writes nothing to the directory that the text of such a name suggests.
+func TestFileNamesAreResolvedByTheKernel(t *testing.T) {
+	t.Parallel()
+	top := t.TempDir()
+	m := bin.NewMember(t, "a")
+	shell := func(script string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
+		cmd.Dir = top
+		cmd.Env = []string{"PATH=" + filepath.Dir(bin.Path) + ":" + os.Getenv("PATH"), "HOLT_ENDPOINTS=" + m.URL}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("the script failed: %v\n%s", err, out)
+		}
+	}
+	issuers := jwttest.WriteIssuers(t, jwttest.NewKey("k"))
+	shell(`mkdir -p real/inner real/config; ln -s real/inner link; printf right >real/config/key
+		echo '{{get "/key"}}' >real/template; cp ` + filepath.Dir(issuers) + `/* real`)
+	m.Env["HOLT_DATA_DIR"] = top + "/link/../data"
+	m.Env["HOLT_SEED"] = top + "/link/../config"
+	m.Env["HOLT_JWT_ISSUERS_FILE"] = top + "/link/../issuers.yaml"
+	m.Env["HOLT_BACKUP_DIR"] = top + "/link/../backups"
+	m.Env["HOLT_BACKUP_EVERY"] = "1s"
+	m.Start().Ready().AwaitLog("wrote a backup")
+
+	shell(`cd link; holt apply /app ../config; test "$(holt get /app/key)" = right`)
+	shell(`cd link; holt render ../template -o ../rendered --check 'cd /; grep right "$HOLT_FILE"'; grep right ../rendered`)
+	shell(`ln -s ../shared link/output; holt render real/template -o link/output; grep right real/shared`)
+	// With --watch, the output follows a later switch of a link.
+	shell(`cd real; mkdir one two; ln -s one current
+		await() { for i in $(seq 600); do test -s "$1" && return; sleep 0.1; done; false; }
+		holt render template --watch -o current/file & trap "kill $!" EXIT
+		await one/file; ln -sfn two current; holt set /key changed; await two/file`)
+	shell(`holt snapshot save link/../saved; test -s real/saved`)
+	shell(`holt certs 'link/../[certs]' a; holt certs 'link/../[certs]' --renew | grep /a.crt`)
+	shell(`cd link; holt lock /lock --ca '../[certs]/ca.crt' -- sh -c 'cd /; test -s "$HOLT_CA"'`)
+	shell(`holt export / --to-zookeeper link/../zk; ls real/zk/version-2/snapshot.*`)
+	shell(`holt import /copy --from-zookeeper link/../zk 2>&1 | grep 'has no transaction logs'`) // It has found the snapshot.
+	m.Kill()
+	shell(`holt recover --yes --data-dir link/../data; ls real/data/snapshots/*/state.bin`)
+	shell(`holt check link/../data; cd link; holt check ../data`)
+	m.Start().Ready().Kill()
+	shell(`test "$(echo *)" = 'link real'`)
+
+	// Older releases kept the data where the text of the name leads. The member must not start empty next to it.
+	shell(`mv real/data data`)
+	if status := m.Start().Exit(harness.ReadyTime); status != 2 || !m.Log.Has("does not lead to the data in") {
+		t.Errorf("the member exited with %d, want 2 and a message that names the other directory", status)
+	}
 }

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"holt/raftfsm/filename"
 )
 
 // bufferSize is the size of the write buffer in bytes.
@@ -28,7 +30,7 @@ func WriteChecked(name string, write func(io.Writer) error, check func(temporary
 
 // WriteCheckedAs is like WriteChecked, but the name of the temporary file ends with the given extension, such as ".yaml".
 func WriteCheckedAs(name, extension string, write func(io.Writer) error, check func(temporary string) error) (err error) {
-	if name, err = filepath.Abs(name); err != nil {
+	if name, err = filename.Abs(name); err != nil {
 		return err
 	}
 	name, existing, err := resolveLinks(name)
@@ -38,7 +40,7 @@ func WriteCheckedAs(name, extension string, write func(io.Writer) error, check f
 	case existing != nil && !existing.Mode().IsRegular():
 		return writeInto(name, write)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*"+extension)
+	f, err := os.CreateTemp(filename.Dir(name), "."+filepath.Base(name)+".*"+extension)
 	if err != nil {
 		return err
 	}
@@ -93,7 +95,7 @@ func resolveLinks(name string) (string, fs.FileInfo, error) {
 			return "", nil, err
 		}
 		if !filepath.IsAbs(to) {
-			to = filepath.Join(filepath.Dir(name), to)
+			to = filename.Join(filename.Dir(name), to)
 		}
 		name = to
 	}

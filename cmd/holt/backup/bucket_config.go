@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 
 	"holt/cmd/holt/setting"
 	"holt/raftfsm/background"
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -83,7 +83,7 @@ func variable(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 // readAWSFile reads the file that a variable names, or else ~/.aws/base. A missing file counts as empty.
 func readAWSFile(pathVariable, base string) (*ini.File, error) {
 	home, _ := os.UserHomeDir()
-	name := cmp.Or(variable(pathVariable), filepath.Join(home, ".aws", base))
+	name := cmp.Or(variable(pathVariable), filename.Join(home, ".aws", base))
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) || (err != nil && variable(pathVariable) == "") {
 		return ini.Empty(), nil // A service often has no home directory, or may not read it.

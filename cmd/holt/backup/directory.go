@@ -6,10 +6,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"holt/cmd/holt/atomicfile"
+	"holt/raftfsm/filename"
 )
 
 // Directory is a Store in the local file system.
@@ -59,7 +59,7 @@ func (d Directory) Delete(_ context.Context, name string) error {
 }
 
 // Path implements Store.
-func (d Directory) Path(name string) string { return filepath.Join(string(d), name) }
+func (d Directory) Path(name string) string { return filename.Join(string(d), name) }
 
 // parseTemporaryName parses the name under which Directory.Put writes a scheduled backup before it is complete.
 func parseTemporaryName(name string) (info Info, ok bool) {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"holt/raftfsm/filename"
 )
 
 // DirectoryPreparer creates a backup directory, but not in place of a share that has been unmounted. A member may be
@@ -37,8 +39,8 @@ func (p *DirectoryPreparer) Prepare() error {
 // deepestMountPoint returns the nearest mount point at or above the directory, after following symbolic links. The root
 // directory is reported as "".
 func (p *DirectoryPreparer) deepestMountPoint() string {
-	path, _ := filepath.Abs(p.dir) // Without a working directory, the path is empty and MkdirAll fails.
-	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+	path, _ := filename.Abs(p.dir) // Without a working directory, the path is empty and MkdirAll fails.
+	for ; path != filename.Dir(path); path = filename.Dir(path) {
 		if resolved, err := filepath.EvalSymlinks(path); err == nil {
 			path = resolved
 			if p.isMountPoint(path) {

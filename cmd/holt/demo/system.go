@@ -9,12 +9,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"holt/httpapi/client"
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -126,7 +126,7 @@ func (s *system) startMember(i int) error {
 	name := memberName(i)
 	return s.start(name, []string{"serve"}, []string{
 		"HOLT_NAME=" + name, "HOLT_CLUSTER=" + s.cluster, "HOLT_HTTP_ADDR=" + s.addrs[i], "HOLT_LOG_LEVEL=warn",
-		"HOLT_RAFT_ADDR=" + strings.Split(strings.Split(s.cluster, ",")[i], "=")[1], "HOLT_DATA_DIR=" + filepath.Join(s.dir, name),
+		"HOLT_RAFT_ADDR=" + strings.Split(strings.Split(s.cluster, ",")[i], "=")[1], "HOLT_DATA_DIR=" + filename.Join(s.dir, name),
 		"HOLT_UI_BANNER=blue:holt demo master-worker",
 	}, func(line string) { s.transcript.addLog(name, line) })
 }

@@ -3,10 +3,11 @@ package member
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"math"
 	"os"
-	"path/filepath"
+	"path"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"holt/raftfsm"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
 )
@@ -124,7 +126,7 @@ func (m *member) limits() (l machineLimits) {
 
 // dirSize returns the total size of the files below dir, in bytes.
 func dirSize(dir string) (n uint64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, e os.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(_ string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}
@@ -142,7 +144,7 @@ func memoryLimit(root string) (limit uint64, source string) {
 	if limit = machineMemory(root); limit > 0 {
 		source = "the machine's total memory"
 	}
-	b, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
+	b, err := os.ReadFile(filename.Join(root, "proc/self/cgroup"))
 	if err != nil {
 		return limit, source
 	}
@@ -151,21 +153,21 @@ func memoryLimit(root string) (limit uint64, source string) {
 		if len(fields) != 3 {
 			continue
 		}
-		base, file := filepath.Join(root, "sys/fs/cgroup"), "memory.max"
+		base, file := filename.Join(root, "sys/fs/cgroup"), "memory.max"
 		switch controllers := "," + fields[1] + ","; {
 		case fields[0] == "0" && fields[1] == "":
 		case strings.Contains(controllers, ",memory,"):
-			base, file = filepath.Join(base, "memory"), "memory.limit_in_bytes"
+			base, file = filename.Join(base, "memory"), "memory.limit_in_bytes"
 		default:
 			continue
 		}
 		// The limits of ancestor cgroups apply too. In a container, the path may be the host's, in which case the root
 		// of the hierarchy is the container's own cgroup.
-		for path := filepath.Clean("/" + fields[2]); ; path = filepath.Dir(path) {
-			if n := readNumber(filepath.Join(base, path, file)); n > 0 && n < cgroupNoLimit && (limit == 0 || n < limit) {
+		for group := path.Clean("/" + fields[2]); ; group = path.Dir(group) {
+			if n := readNumber(filename.Join(base, group, file)); n > 0 && n < cgroupNoLimit && (limit == 0 || n < limit) {
 				limit, source = n, "the cgroup limit"
 			}
-			if path == "/" {
+			if group == "/" {
 				break
 			}
 		}
@@ -188,7 +190,7 @@ func readNumber(path string) uint64 {
 
 // machineMemory returns the machine's total memory in bytes, or 0 if it is unknown.
 func machineMemory(root string) uint64 {
-	b, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
+	b, err := os.ReadFile(filename.Join(root, "proc/meminfo"))
 	if err != nil {
 		return 0
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm"
 	"holt/raftfsm/background"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 
@@ -62,7 +62,7 @@ type registrar interface {
 func (m *member) newRegistration() *registration {
 	r := &registration{
 		node: m.node, self: raftfsm.Member{Name: m.folder.Name, RaftAddr: m.cfg.RaftAdvertise, URL: m.cfg.URL}, voter: m.cfg.Voter,
-		joinedFile: filepath.Join(m.folder.Dir, joinedFile), urls: m.cfg.Join, log: m.log,
+		joinedFile: filename.Join(m.folder.Dir, joinedFile), urls: m.cfg.Join, log: m.log,
 		https: m.cfg.scheme() == "https", client: m.clientOf, isPod: m.cfg.inStatefulSet(),
 	}
 	if m.folder.Joined {

@@ -6,13 +6,14 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
+	"path"
 	"slices"
 	"strings"
 
 	"holt/cmd/holt/internal/source"
 	"holt/cmd/holt/setting"
 	"holt/raftfsm"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/znode"
 	"holt/sessions/document"
 )
@@ -61,7 +62,7 @@ func (m *member) reportIgnoredSeed() {
 
 // seedIsAbsentFrom reports whether the seed can be read and has top-level keys, none of which exists in the state.
 func (c Config) seedIsAbsentFrom(state *znode.State) bool {
-	info, err := os.Stat(filepath.Clean(c.Seed))
+	info, err := os.Stat(c.seedPath())
 	if c.Seed == "-" || err != nil || !info.Mode().IsRegular() && !info.IsDir() {
 		return false // Reading a pipe or a terminal could block the member's shutdown.
 	}
@@ -152,6 +153,14 @@ func (c Config) readSeedSource() (*document.Tree, error) {
 	if c.Seed == "-" {
 		return source.Parse(os.Stdin, "standard input", znode.Root, options)
 	}
-	// Docker cleans the target of a mount, so a directory before ".." may not exist in the container.
-	return source.Read(filepath.Clean(c.Seed), znode.Root, options)
+	return source.Read(c.seedPath(), znode.Root, options)
+}
+
+// seedPath returns the name of the seed. Docker cleans the target of a mount, so a directory before ".." may not exist in
+// the container. Only then is the name cleaned in the same way.
+func (c Config) seedPath() string {
+	if _, err := filename.ResolveParents(c.Seed); errors.Is(err, os.ErrNotExist) {
+		return path.Clean(c.Seed)
+	}
+	return c.Seed
 }

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"holt/cmd/holt/diagnosis"
 	"holt/raftfsm/background"
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 
 // recordStart adds this start and the earlier ones to the timeline, and reports a crash loop.
 func (m *member) recordStart() {
-	if b, err := os.ReadFile(filepath.Join(m.folder.Dir, startsFile)); err != nil || json.Unmarshal(b, &m.starts) != nil {
+	if b, err := os.ReadFile(filename.Join(m.folder.Dir, startsFile)); err != nil || json.Unmarshal(b, &m.starts) != nil {
 		m.starts = nil
 	}
 	start := diagnosis.Start{Time: time.Now(), Version: m.process.Version}
@@ -61,6 +61,6 @@ func (m *member) recordStop() {
 
 func (m *member) saveStarts() {
 	if b, err := json.Marshal(m.starts); err == nil {
-		_ = os.WriteFile(filepath.Join(m.folder.Dir, startsFile), b, 0o600)
+		_ = os.WriteFile(filename.Join(m.folder.Dir, startsFile), b, 0o600)
 	}
 }

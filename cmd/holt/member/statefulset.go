@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/background"
 	"holt/raftfsm/certs"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 
@@ -251,7 +251,7 @@ func (m *member) askPod(ctx context.Context, url string, secure *tls.Config) sta
 // addOtherPods makes the other pods members of the cluster that this pod has bootstrapped. It retries until it succeeds
 // or ctx is done, and does nothing on other members.
 func (m *member) addOtherPods(ctx context.Context) {
-	marker := filepath.Join(m.folder.Dir, foundedFile)
+	marker := filename.Join(m.folder.Dir, foundedFile)
 	isFounder := m.cfg.inStatefulSet() && !m.folder.Joined && len(m.folder.Members) == 1
 	if _, err := os.Stat(marker); !isFounder || !errors.Is(err, os.ErrNotExist) {
 		return

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"holt/cmd/holt/atomicfile"
 	"holt/httpapi/wire"
 	"holt/raftfsm/background"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -91,7 +91,7 @@ func (m *member) zooKeeperPort() wire.ZooKeeperPort {
 
 // listenForZooKeeper returns the listener of the ZooKeeper port.
 func (m *member) listenForZooKeeper() (net.Listener, error) {
-	staleFile := filepath.Join(m.cfg.DataDir, staleImportFile)
+	staleFile := filename.Join(m.cfg.DataDir, staleImportFile)
 	if !m.cfg.ZooKeeperAwaitImport {
 		_ = os.Remove(staleFile) // The operator has decided to serve this tree.
 		return bindZooKeeperPort(m.cfg.ZooKeeperAddr)

@@ -3,8 +3,9 @@ package prompt
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
+
+	"holt/raftfsm/filename"
 )
 
 // keptLines is the number of lines that remain when the history file is trimmed.
@@ -23,7 +24,7 @@ func openHistory(file string) *history {
 		if err != nil {
 			return &history{}
 		}
-		h.file = filepath.Join(home, rest)
+		h.file = filename.Join(home, rest)
 	}
 	text, err := os.ReadFile(h.file)
 	if err != nil {

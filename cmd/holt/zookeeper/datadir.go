@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"sync"
 
 	"holt/cmd/holt/plural"
+	"holt/raftfsm/filename"
 )
 
 // versionDir is the subdirectory in which ZooKeeper stores its files.
@@ -113,7 +113,7 @@ func noSnapshotError(dir string) error {
 
 // filesDir returns dir/version-2 if that exists, and otherwise dir.
 func filesDir(dir string) string {
-	if inner := filepath.Join(dir, versionDir); isDir(inner) {
+	if inner := filename.Join(dir, versionDir); isDir(inner) {
 		return inner
 	}
 	return dir
@@ -132,14 +132,14 @@ func listFiles(dir string, name *regexp.Regexp) ([]file, error) {
 		if m == nil {
 			continue
 		}
-		if info, err := os.Stat(filepath.Join(dir, e.Name())); err != nil || !info.Mode().IsRegular() { // Stat follows symbolic links.
+		if info, err := os.Stat(filename.Join(dir, e.Name())); err != nil || !info.Mode().IsRegular() { // Stat follows symbolic links.
 			continue
 		}
 		zxid, err := strconv.ParseUint(m[1], 16, 64)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, file{filepath.Join(dir, e.Name()), zxid})
+		out = append(out, file{filename.Join(dir, e.Name()), zxid})
 	}
 	slices.SortFunc(out, func(a, b file) int { return cmp.Compare(a.zxid, b.zxid) })
 	return out, nil

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"holt/raftfsm/filename"
 )
 
 // Source names the files of one ZooKeeper server.
@@ -105,7 +107,7 @@ func (s *ServerFiles) readPosition(ctx context.Context) error {
 	}
 	s.Zxid = max(s.Zxid, snapshots[len(snapshots)-1].zxid)
 	s.epoch = s.Zxid >> epochShift
-	path := filepath.Join(filesDir(s.Dir), "currentEpoch")
+	path := filename.Join(filesDir(s.Dir), "currentEpoch")
 	text, err := os.ReadFile(path)
 	if os.IsNotExist(err) { // A standalone server has no such file.
 		return nil

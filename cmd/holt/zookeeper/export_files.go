@@ -14,16 +14,17 @@ import (
 
 	"holt/cmd/holt/atomicfile"
 	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/znode"
 )
 
 // CheckExportDir returns an error unless an export may be written to dir, which is to become ZooKeeper's dataDir. It may
 // contain other files, such as myid, but no snapshots, logs or epochs: a server would combine those with the export.
 func CheckExportDir(dir string) error {
-	if filepath.Base(filepath.Clean(dir)) == versionDir {
+	if filepath.Base(filename.Clean(dir)) == versionDir {
 		return fmt.Errorf("give ZooKeeper's dataDir, which is the parent of %s", dir)
 	}
-	inner := filepath.Join(dir, versionDir)
+	inner := filename.Join(dir, versionDir)
 	info, err := os.Lstat(inner)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -61,14 +62,14 @@ func (e *Export) Write(ctx context.Context, dir string, progress io.Writer) erro
 		"acceptedEpoch": writeEpoch, "currentEpoch": writeEpoch,
 		fmt.Sprintf("snapshot.%x", zxid): func(w io.Writer) error { return e.writeSnapshot(ctx, io.MultiWriter(w, progress)) },
 	} {
-		if err := atomicfile.Write(filepath.Join(temporary, name), write); err != nil {
+		if err := atomicfile.Write(filename.Join(temporary, name), write); err != nil {
 			return err
 		}
 	}
 	if err := syncDirectory(temporary); err != nil {
 		return err
 	}
-	inner := filepath.Join(dir, versionDir)
+	inner := filename.Join(dir, versionDir)
 	if err := os.Remove(inner); err != nil && !errors.Is(err, fs.ErrNotExist) { // This removes only an empty directory.
 		return err
 	}

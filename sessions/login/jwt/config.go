@@ -14,6 +14,8 @@ import (
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
+
+	"holt/raftfsm/filename"
 )
 
 // Limits of the issuers file.
@@ -85,7 +87,7 @@ func resolvePath(dir, path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
 	}
-	return filepath.Join(dir, path)
+	return filename.Join(dir, path)
 }
 
 // parseList returns the entries of the file.

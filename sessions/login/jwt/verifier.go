@@ -11,12 +11,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"holt/raftfsm/background"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/textfile"
 )
 
@@ -93,7 +93,7 @@ func (v *Verifier) apply(read textfile.ReadFunc) error {
 	if err != nil {
 		return err
 	}
-	configs, err := parseIssuers(text, filepath.Dir(v.path))
+	configs, err := parseIssuers(text, filename.Dir(v.path))
 	if err != nil {
 		return fmt.Errorf("%s: %w", v.path, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"holt/cmd/holt/atomicfile"
 	"holt/cmd/holt/internal/cli"
 	"holt/raftfsm/certs"
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -113,7 +114,7 @@ func (cmd *Certs) requestedSubjects() (all []certSubject, err error) {
 }
 
 func (cmd *Certs) path(name, extension string) string {
-	return filepath.Join(cmd.Directory, name+extension)
+	return filename.Join(cmd.Directory, name+extension)
 }
 
 // authority loads the CA from the directory, or creates one if there is none.
@@ -145,12 +146,12 @@ func (cmd *Certs) authority(con *cli.Console) (*certs.Authority, error) {
 
 // existingSubjects returns the subjects of the certificates that are already in the directory.
 func (cmd *Certs) existingSubjects() (all []certSubject, err error) {
-	files, err := filepath.Glob(cmd.path("*", ".crt"))
+	files, err := fs.Glob(os.DirFS(cmd.Directory), "*.crt")
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
-		name := strings.TrimSuffix(filepath.Base(file), ".crt")
+		name := strings.TrimSuffix(file, ".crt")
 		if name == caName {
 			continue
 		}

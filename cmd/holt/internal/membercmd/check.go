@@ -8,9 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
+
+	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/raftfsm"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 
@@ -18,7 +22,7 @@ import (
 // damage make bbolt crash the process.
 type Check struct {
 	cli.JSONFlags
-	Path string `arg:"" help:"The data directory of a stopped member, or the raft.db file in it." type:"path" completes:"file"`
+	Path string `arg:"" help:"The data directory of a stopped member, or the raft.db file in it." completes:"file"`
 }
 
 // Help returns the detailed description for --help.
@@ -31,6 +35,9 @@ is no damage.`
 // Run fails if there is damage. For a directory it verifies every file in it. For a file it checks only the
 // pages of that file.
 func (c *Check) Run(con *cli.Console) error {
+	if err := c.expandPath(); err != nil {
+		return err
+	}
 	if err := c.verify(); err != nil {
 		if filepath.Base(c.Path) == guard.BoltFile { // This may be a child process, whose parent advises on the whole directory.
 			return err
@@ -40,6 +47,17 @@ func (c *Check) Run(con *cli.Console) error {
 	return con.Report(map[string]string{"status": "ok", "path": c.Path}, "")
 }
 
+// expandPath makes the path absolute and expands "~/", as kong's type "path" does, but without removing "..".
+func (c *Check) expandPath() (err error) {
+	if rest, ok := strings.CutPrefix(c.Path, "~/"); ok {
+		c.Path = filename.Join(kong.ExpandPath("~/"), rest)
+	}
+	if !filepath.IsAbs(c.Path) {
+		c.Path, err = filename.Abs(filename.Clean(c.Path))
+	}
+	return err
+}
+
 func (c *Check) verify() error {
 	info, err := os.Stat(c.Path)
 	if err != nil {
@@ -47,7 +65,7 @@ func (c *Check) verify() error {
 	}
 	if !info.IsDir() {
 		if filepath.Base(c.Path) == guard.JournalFile {
-			return cli.Usage(fmt.Errorf("%s can only be checked together with its directory; run 'holt check %s'", c.Path, filepath.Dir(c.Path)))
+			return cli.Usage(fmt.Errorf("%s can only be checked together with its directory; run 'holt check %s'", c.Path, filename.Dir(c.Path)))
 		}
 		return guard.CheckFile(c.Path)
 	}
@@ -70,7 +88,7 @@ func checkInChild(dir string) error {
 	if err != nil {
 		return fmt.Errorf("locating the holt executable: %w", err)
 	}
-	path := filepath.Join(dir, guard.BoltFile)
+	path := filename.Join(dir, guard.BoltFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		return nil // opening the directory reports the missing file
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holt/cmd/holt/shellwords"
+	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 
@@ -25,7 +26,7 @@ func keepOwner(dir string, change func() error) error {
 	if os.Geteuid() != 0 {
 		return change()
 	}
-	for _, path := range []string{dir, filepath.Join(dir, guard.BoltFile)} { // The top of a volume may belong to root.
+	for _, path := range []string{dir, filename.Join(dir, guard.BoltFile)} { // The top of a volume may belong to root.
 		if info, err := os.Stat(path); err == nil && ownerOf(info).Uid != 0 {
 			return errors.Join(change(), chownFromRoot(dir, ownerOf(info)))
 		}
@@ -95,12 +96,12 @@ func findForbidden(dir string) (path string, info fs.FileInfo) {
 		}
 		return err == nil
 	}
-	for name := dir; !examine(name) && name != filepath.Dir(name); {
-		name = filepath.Dir(name)
+	for name := dir; !examine(name) && name != filename.Dir(name); {
+		name = filename.Dir(name)
 	}
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, _ error) error {
 		if info == nil && name != "lost+found" {
-			examine(filepath.Join(dir, name))
+			examine(filename.Join(dir, name))
 		}
 		return nil
 	})

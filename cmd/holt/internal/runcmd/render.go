@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"holt/cmd/holt/render"
 	"holt/httpapi/client"
 	"holt/raftfsm/background"
+	"holt/raftfsm/filename"
 )
 
 const (
@@ -181,7 +181,7 @@ func (cmd *Render) outputFile(con *cli.Console) (_ *renderedFile, err error) {
 		return nil, nil
 	}
 	file := &renderedFile{check: cmd.Check, reload: cmd.Reload, timeout: cmd.CommandTimeout}
-	if file.path, err = filepath.Abs(cmd.Output); err != nil {
+	if file.path, err = filename.Abs(cmd.Output); err != nil {
 		return nil, err
 	}
 	if cmd.Mode != "" {
@@ -191,8 +191,8 @@ func (cmd *Render) outputFile(con *cli.Console) (_ *renderedFile, err error) {
 		}
 		file.mode = fs.FileMode(mode)
 	}
-	if dir, err := os.Stat(filepath.Dir(file.path)); err != nil || !dir.IsDir() {
-		return nil, cli.Usagef("cannot write %s: %s is not an accessible directory", cmd.Output, filepath.Dir(file.path))
+	if dir, err := os.Stat(filename.Dir(file.path)); err != nil || !dir.IsDir() {
+		return nil, cli.Usagef("cannot write %s: %s is not an accessible directory", cmd.Output, filename.Dir(file.path))
 	}
 	if existing, err := os.Stat(file.path); err == nil {
 		if !existing.Mode().IsRegular() {

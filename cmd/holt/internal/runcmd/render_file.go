@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/atomicfile"
+	"holt/raftfsm/filename"
 )
 
 // renderedFile is the output file of holt render, together with its check and reload commands.
@@ -91,7 +92,7 @@ func (f *renderedFile) overwrite(ctx context.Context, text []byte) error {
 // resolve, but the directory around a mounted file is often read-only.
 func (f *renderedFile) approveCopy(ctx context.Context, text []byte) error {
 	pattern := "." + filepath.Base(f.path) + ".*" + f.checkedExtension()
-	temporary, err := os.CreateTemp(filepath.Dir(f.path), pattern)
+	temporary, err := os.CreateTemp(filename.Dir(f.path), pattern)
 	if err != nil {
 		if temporary, err = os.CreateTemp("", pattern); err != nil {
 			return err

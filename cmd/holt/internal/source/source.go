@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"holt/raftfsm/filename"
 	"holt/raftfsm/textfile"
 	"holt/raftfsm/znode"
 	"holt/sessions/document"
@@ -25,7 +26,7 @@ func Read(name string, root znode.Path, options document.Options) (*document.Tre
 	if info, err := f.Stat(); err != nil || !info.IsDir() {
 		return Parse(f, name, root, options)
 	}
-	top, err := filepath.Abs(name)
+	top, err := filename.Abs(name)
 	if err == nil {
 		top, err = filepath.EvalSymlinks(top)
 	}
@@ -69,7 +70,7 @@ func (b *builder) addDirectory(at znode.Path, dirs []string) error {
 		if strings.HasPrefix(entry.Name(), ".") {
 			continue
 		}
-		name := filepath.Join(dir, entry.Name())
+		name := filename.Join(dir, entry.Name())
 		subdirectory, err := b.addEntry(at, name, entry.Type(), dirs)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
