@@ -214,7 +214,7 @@ linters:
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/httpapi/units]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/httpapi/units, golang.org/x/sys/unix]
         complete:
           list-mode: strict
           files: ["**/cmd/holt/complete/*.go"]

@@ -18,8 +18,9 @@ import (
 const bufferSize = 256 << 10
 
 // Write calls write to produce the contents of a file. It writes a temporary file, syncs it and renames it to name. After
-// an error the temporary file is removed. An existing file keeps its mode and owner, and a new one gets mode 0600.
-// Symbolic links are followed and stay in place. Anything that is not a regular file, such as a pipe, is written directly.
+// an error the temporary file is removed. An existing file keeps its mode, its owner and, on Linux, its POSIX ACL. A new
+// one gets mode 0600. Symbolic links are followed and stay in place. Anything that is not a regular file, such as a pipe,
+// is written directly.
 func Write(name string, write func(io.Writer) error) error { return WriteChecked(name, write, nil) }
 
 // WriteChecked is like Write, but it calls check with the absolute path of the finished temporary file just before the
@@ -50,7 +51,7 @@ func WriteCheckedAs(name, extension string, write func(io.Writer) error, check f
 			os.Remove(f.Name())
 		}
 	}()
-	if err := keepOwner(f, existing); err != nil {
+	if err := keepAccess(f, name, existing); err != nil {
 		return err
 	}
 	w := bufio.NewWriterSize(f, bufferSize)

@@ -5,5 +5,5 @@ import (
 	"os"
 )
 
-// keepOwner does nothing, because on Windows a new file inherits its permissions from the directory.
-func keepOwner(*os.File, fs.FileInfo) error { return nil }
+// keepAccess does nothing, because on Windows a new file inherits its permissions from the directory.
+func keepAccess(*os.File, string, fs.FileInfo) error { return nil }
