@@ -11,6 +11,8 @@ import (
 
 	"holt/sessions/login/jwt/jwttest"
 	"holt/tests/harness"
+	"holt/tests/needs"
+	"holt/tests/tier"
 )
 
 // openDirectory creates a directory that every user can read and write, and returns its path.
@@ -154,4 +156,22 @@ func TestFileNamesAreResolvedByTheKernel(t *testing.T) {
 	if status := m.Start().Exit(harness.ReadyTime); status != 2 || !m.Log.Has("does not lead to the data in") {
 		t.Errorf("the member exited with %d, want 2 and a message that names the other directory", status)
 	}
+}
+
+// A member restarts under another user ID of the group that Kubernetes' fsGroup has given its files to. It may not change
+// the mode of the previous user's snapshot, which causes only a warning.
+func TestAMemberStartsIfItCannotRestrictASnapshot(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	needs.Program(t, "setpriv")
+	if os.Geteuid() != 0 {
+		needs.Missing(t, "root")
+	}
+	m := bin.NewMember(t, "a")
+	m.Start().Ready().Kill()
+	recoverDataDir(t, m) // This writes a snapshot.
+	m.StartAs(nil, "sh", "-ec", `chmod 755 . ..; install -m 755 "$0" holt
+		chgrp -R 61234 "$1"; chmod -R g+rwX "$1"; chmod o+r "$1"/snapshots/*/state.bin
+		exec setpriv --pdeathsig=keep --reuid=61235 --regid=61234 --clear-groups ./holt serve`, bin.Path, m.Dir)
+	m.Ready().AwaitLog("WARN", "other users may be able to read a snapshot")
 }
