@@ -666,7 +666,7 @@ holt_lookup_failed() {
 # skips a slow server that may be the only one to know the name. The user's options come last to win.
 holt_resolver_options() {
 	[ "${holt_short_lookups:-0}" = 0 ] || printf 'timeout:1 attempts:5 '
-	printf %s "${RES_OPTIONS-}"
+	printf %s "${RES_OPTIONS:- }" # An empty value makes c-ares discard all of resolv.conf.
 }
 
 # holt_private_curl CURL_ARGUMENT... runs curl on holt_url. A session's ID is a secret, and other

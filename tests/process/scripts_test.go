@@ -257,6 +257,29 @@ func TestScriptsPutTheUsersResolverOptionsLast(t *testing.T) {
 	})
 }
 
+// A curl that is built with c-ares resolves no name if RES_OPTIONS is set but empty.
+func TestScriptsNeverGiveCurlEmptyResolverOptions(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `set -eu
+			curl() {
+				[ "$1" = --version ] || echo "[${RES_OPTIONS-unset}]" >>options
+				command curl "$@"
+			}
+			unset RES_OPTIONS
+			for round in unset empty; do
+				request /znodes/
+				holt_open_stream /watch
+				holt_close_stream
+				export RES_OPTIONS=
+			done`)
+		if got := s.read("options"); strings.Count(got, "\n") < 4 || strings.Contains(got, "[]") {
+			t.Errorf("curl had the options %q, want at least four values, none of them empty", got)
+		}
+	})
+}
+
 // If a write's response is lost, a retry that gets 403 or a proxy's error ends with outcome_unknown. The retry's own
 // error is reported if it is bad_version, if the first attempt was certainly not applied, or if the request is a read.
 func TestShellRequestReportsAnUnknownOutcomeOnlyIfAWriteMayHaveApplied(t *testing.T) {
