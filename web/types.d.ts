@@ -206,7 +206,11 @@ type Acl = { scheme: string; id: string; perms: string }[]
 interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; stat?: Stat; data: string; encoding: "utf8" | "base64"; acl?: Acl }
 /** The effect of an import on one znode. "conflict" means that a different znode exists and is kept. */
 type ImportOutcome = "new" | "changed" | "same" | "conflict" | "skipped"
-interface ImportPreview { path: string; kind: ImportOutcome; why: string; old?: Value; next?: Value; acl?: "missing" | "replaced" }
+interface ImportPreview {
+  path: string; kind: ImportOutcome; why: string; old?: Value; next?: Value; acl?: "missing" | "replaced"
+  /** The current ACL and that in the file, if they differ. */
+  acls?: { old?: Acl; next?: Acl }
+}
 /** The progress of an import. */
 interface ImportCounts { made: number; changed: number; same: number; kept: number; skipped: number; [more: string]: number }
 /** A znode to be deleted, with the number of its descendants and the size of the subtree's data. */

@@ -208,7 +208,7 @@ func TestExportAndImportKeepACLs(t *testing.T) {
 	chooseFile(p, "dialog", "team.ndjson", exported)
 	d.See("1 conflicting", "the ACL differs")
 	d.Click("checkbox", "Replace data and ACLs that differ")
-	d.See("The import will replace the ACL of 1 existing znode")
+	d.See("The import will replace the ACL of 1 existing znode", "+ Everyone", "− User ann (digest) cdrwa")
 	chooseFile(p, "dialog", "old.ndjson", `{"path":"/old","mode":"persistent","data":"x","encoding":"utf8"}`)
 	d.See("The file has no ACL for 1 new znode. Everyone will be able to read and change it, unless a policy applies.")
 }

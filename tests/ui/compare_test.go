@@ -236,3 +236,17 @@ func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 		p.See("Version 2, modified ", "host=live.internal port=5433")
 	})
 }
+
+func TestThePlanOfACopyShowsTheChangedEntriesOfAnACL(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	for _, path := range []string{"/test/added", "/test/secret", "/live/secret"} {
+		s.put(path, "value")
+	}
+	s.grantReadTo("/test/secret", "127.0.0.12")
+	p := chromium.Open(t, s.URL+"/ui/#/compare?a=/test&b=/live", Options{})
+	p.Click("button", "Copy all to B…")
+	p.Within("dialog", "Copy all listed differences to B").See("+ Address 127.0.0.12 r", "1 unchanged")
+	checkAppearance(p, "a copy of an ACL")
+}

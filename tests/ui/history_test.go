@@ -301,6 +301,33 @@ func TestTheHistoryShowsWhereValuesDiffer(t *testing.T) {
 	checkAppearance(p, "empty JSON containers")
 }
 
+// The preview of an undo shows the changed entries at both ends of a long ACL, even in a plan that has too many rows to
+// list them all.
+func TestAPlanShowsEveryChangedEntryOfAnACL(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	kept := `{"scheme":"ip","id":"127.0.0.1","perms":"cdrwa"}`
+	for i := range 8 {
+		kept += fmt.Sprintf(`,{"scheme":"group","id":"payments-team-%d","perms":"r"}`, i)
+	}
+	exposed := `{"scheme":"group","id":"auditors","perms":"r"},` + kept + `,{"scheme":"world","id":"anyone","perms":"r"}`
+	s.put("/app", "")
+	for _, step := range []struct{ op, aclOp, acl string }{{"create", "create", exposed}, {"delete", "set_acl", kept}} {
+		ops := ""
+		for i := range 200 {
+			ops += fmt.Sprintf(`{"op":%q,"path":"/app/key%d"},`, step.op, i)
+		}
+		s.send("POST", "/v1/txn", fmt.Sprintf(`{"ops":[%s{"op":%q,"path":"/app/secret","acl":[%s]}]}`, ops, step.aclOp, step.acl))
+	}
+	p := s.open("/app?tab=history", Options{})
+	p.See("Undo this change…")
+	Eval[bool](p, `document.querySelector("[aria-label^='Undo this change']").click(), true`)
+	for _, size := range []Size{Phone, Desktop} {
+		p.Resize(size)
+		p.Within("dialog", "Undo a transaction").See("+ Group auditors r", "+ Everyone r", "9 unchanged", "and 1 more")
+	}
+}
+
 // misplacedCharacters lists the values in the history that have a character outside its row, or at another position
 // than in the same string rendered as plain text.
 const misplacedCharacters = `[...document.querySelectorAll(".read-values :is(del, ins) > bdi")].filter((value) => {

@@ -9,7 +9,8 @@ import { filterBar, searchInput } from "../widgets/layout.js"
 import { visible, visiblePath } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { count, plural } from "../widgets/format.js"
-import { LISTED_CHANGES, planList, planRow, valueChange, valueReader } from "../tree/actions/value-change.js"
+import { aclChange } from "../access/acl-change.js"
+import { listedChanges, planList, planRow, valueChange, valueReader } from "../tree/actions/value-change.js"
 import { absolutePath } from "./tree-diff.js"
 
 const PAGE = 200 // rows added at a time
@@ -122,9 +123,13 @@ export function differenceList(app, c, onChange, compareAgain) {
     async function readValues(d) {
       const [[old], [next]] = await Promise.all([to, other(to)].map((side) => c.lines(side, d, true, signal)))
       const others = d.what.filter((what) => what !== "data").map((what) => attributeLabels[what] || what)
-      return [valueChange(old, next), others.length > 0 && h("small", null, ` differs in: ${others.join(", ")}`)]
+      return [
+        valueChange(old, next),
+        others.length > 0 && h("small", null, ` differs in: ${others.join(", ")}`),
+        d.what.includes("acl") && aclChange(old?.acl, next?.acl),
+      ]
     }
-    const rows = differences.slice(0, LISTED_CHANGES).map((d, i) => {
+    const rows = listedChanges(differences, (d) => d.what.includes("acl")).map((d, i) => {
       const [action, label] = !d[to] ? ["add", "Add"] : d[other(to)] ? ["change", "Change"] : ["remove", "Remove"]
       return planRow(action, label, absolutePath(c.sides[to].root, d.at), later(() => readValues(d), i))
     })

@@ -185,6 +185,7 @@ export function previewImport(lines, move, existing, replace) {
     return {
       ...outcome(replace ? "changed" : "conflict", why),
       ...((dataDiffers || typeDiffers) && { old: current, next: l }),
+      ...(aclDiffers && { acls: { old: current.acl, next: l.acl } }),
       ...(replace && aclDiffers && { acl: "replaced" }),
     }
   })

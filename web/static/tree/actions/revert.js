@@ -1,16 +1,19 @@
 // The dialogs that revert a znode or a subtree to an earlier state, restore a deleted one, or undo one transaction. They
 // preview the server's dry run, and write nothing if one of the previewed znodes has changed since.
 
+import { aclChange } from "../../access/acl-change.js"
 import { curl } from "../../connection/curl.js"
 import { parent } from "../../connection/path.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
 import { button, checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
-import { changeSummary, versionAt, versionDiff, versionInFull, versionReader } from "../znode/history-diff.js"
+import { versionAt, versionDiff, versionInFull, versionReader, versionsAround } from "../znode/history-diff.js"
 import { asProblem, errorMessage, Problem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
-import { LISTED_CHANGES, planList, planRow, READ_CHANGES, valueChange, valueReader } from "./value-change.js"
+import {
+  LISTED_CHANGES, listedChanges, planList, planRow, READ_CHANGES, valueChange, valueReader,
+} from "./value-change.js"
 
 const REVERT_TIMEOUT = 120000 // ms; a large revert takes many transactions
 
@@ -33,8 +36,11 @@ function describePlan(app, plan, to, recursive = true) {
   })
   /** @param {RevertPlan["changes"][0]} c @param {number} i */
   function row({ op, path }, i) {
-    const values = () => changeSummary(op, (state) => state(path), present, past, (old, next) =>
-      valueChange(old, next, parents.has(path), (brief) => versionInFull(app, brief)))
+    async function values() {
+      const [old, next] = await versionsAround(op, (state) => state(path), present, past)
+      if (op === "set_acl") return aclChange(old?.acl, next?.acl)
+      return valueChange(old, next, parents.has(path), (brief) => versionInFull(app, brief))
+    }
     return planRow(op, verbs[op], path, later(values, i))
   }
   if (!changes.length) return h("p", { class: "notice" }, NOTHING_TO_CHANGE)
@@ -43,7 +49,7 @@ function describePlan(app, plan, to, recursive = true) {
       transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
     deleted > 0 && h("p", { class: "notice" }, `${plural(deleted, "znode")} that did not exist then will be deleted.`),
     planList(
-      changes.slice(0, LISTED_CHANGES).map(row),
+      listedChanges(changes, (c) => c.op === "set_acl").map(row),
       changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
   ]
 }

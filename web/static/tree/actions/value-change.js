@@ -130,6 +130,11 @@ export function valueReader() {
   }
 }
 
+/** Returns the changes that a plan lists. Those of ACLs come first, so that a long plan does not bury or omit them.
+ * @template C @param {C[]} changes @param {(change: C) => boolean} changesAcl */
+export const listedChanges = (changes, changesAcl) =>
+  [...changes.filter(changesAcl), ...changes.filter((change) => !changesAcl(change))].slice(0, LISTED_CHANGES)
+
 /** Creates a row of a plan. @param {string} action its class @param {string} label @param {string} path @param {any} values */
 export const planRow = (action, label, path, values) => h("li", null,
   h("span", { class: `action ${action}` }, label),

@@ -4,9 +4,9 @@ import { sameAcl } from "../../connection/acl.js"
 import { asProblem } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
 import { getWithTypes } from "../../connection/types.js"
-import { aclSummary, identityLabel } from "../../access/acl-editor.js"
+import { aclChange } from "../../access/acl-change.js"
+import { aclSummary } from "../../access/acl-editor.js"
 import { dataDiff } from "../../compare/compare-detail.js"
-import { excerptView } from "../actions/value-change.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
 import { h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
@@ -69,20 +69,13 @@ async function briefVersionFromOlderMember(app, path, zxid, since) {
 /** @param {HistoryChange | undefined} version */
 const existing = (version) => (version?.op === "delete" ? undefined : version)
 
-/** Shows the values of a znode in two states, or its ACLs if only those differ.
- * @template S @param {string} op @param {(state: S) => Promise<HistoryChange | undefined>} read @param {S} from @param {S} to
- * @param {(old: Value | undefined, next: Value | undefined) => any} render */
-export async function changeSummary(op, read, from, to, render) {
-  const [before, after] = await Promise.all([
-    op === "create" ? undefined : read(from).then(existing),
-    op === "delete" ? undefined : read(to).then(existing),
-  ])
-  if (op !== "set_acl") return render(before, after)
-  const [old, next] = [before, after].map((v) => v?.acl?.map((e) => `${identityLabel(e)} ${e.perms}`).join(", ") ?? "")
-  return h("span", null,
-    before && [h("del", null, excerptView(old, next)), " → "],
-    after && h("ins", null, excerptView(next, old)))
-}
+/** Reads the versions of a znode before and after an op. Either is undefined if it does not exist or is not retained.
+ * @template S @param {string} op @param {(state: S) => Promise<HistoryChange | undefined>} read
+ * @param {S} from @param {S} to */
+export const versionsAround = (op, read, from, to) => Promise.all([
+  op === "create" ? undefined : read(from).then(existing),
+  op === "delete" ? undefined : read(to).then(existing),
+])
 
 /** Compares two versions of a znode. A delete, like a missing version, means that the znode did not exist.
  * @param {App} app @param {HistoryChange | undefined} from @param {HistoryChange | undefined} to */
@@ -97,7 +90,10 @@ export async function versionDiff(app, from, to) {
   return [
     data,
     !!before.type && !!after.type && before.type !== after.type && quiet(`Its type changes from ${before.type} to ${after.type}.`),
-    !sameAcl(before.acl, after.acl) && h("p", null, "ACL before: ", aclSummary(before.acl || []), h("br"), "ACL after: ", aclSummary(after.acl || [])),
+    !sameAcl(before.acl, after.acl) && [
+      aclChange(before.acl, after.acl),
+      h("p", null, "ACL before: ", aclSummary(before.acl || []), h("br"), "ACL after: ", aclSummary(after.acl || [])),
+    ],
   ]
 }
 

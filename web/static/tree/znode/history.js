@@ -1,11 +1,12 @@
 // The History tab, which lists the changes of a znode and its recently deleted children, and the notice about the
 // deletion of a missing znode.
 
+import { aclChangeLine } from "../../access/acl-change.js"
 import { byline } from "./author.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
 import { button, checkbox, nearestExisting, progress, writeButton } from "../../widgets/helpers.js"
-import { changeDiff, changeSummary, versionReader } from "./history-diff.js"
+import { changeDiff, versionReader, versionsAround } from "./history-diff.js"
 import { POLL_MS, quiet, shortZnodeLink, znodeLink } from "../../widgets/listing.js"
 import { ancestors, base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { poll, reconcile } from "../../widgets/poll.js"
@@ -93,8 +94,9 @@ function changes(app, path, recursive, onRevert) {
     const diffButton = h("button", { type: "button", class: "small", "aria-expanded": "false", "aria-label": `Diff at ${subject}`, onclick: toggle }, "Diff")
     const mayExpand = expandNext
     expandNext = false
-    /** @param {Value | undefined} old @param {Value | undefined} next */
-    function summarize(old, next) {
+    async function summarize() {
+      const [old, next] = await versionsAround(c.op, read, c.zxid - 1, c.zxid)
+      if (c.op === "set_acl") return aclChangeLine(old?.acl, next?.acl)
       if (mayExpand && diff.hidden && [old, next].some(isAbridged)) toggle()
       return valueSummary(old, next, isParent)
     }
@@ -108,7 +110,7 @@ function changes(app, path, recursive, onRevert) {
     const readVersion = joinBatch(page)
     const read = (/** @type {number} */ zxid) => readVersion(c.path, zxid)
     const isParent = listed.some((other) => other.path !== c.path && isBelow(other.path, c.path))
-    const values = c.op !== "erase" && later(() => changeSummary(c.op, read, c.zxid - 1, c.zxid, summarize))
+    const values = c.op !== "erase" && later(summarize)
     if (!recursive) {
       return h("li", null,
         h("div", { class: "row" },
