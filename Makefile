@@ -40,7 +40,7 @@ ROOMY = GOGC=400
 LONG_PARTS = $(addprefix long-,packages seeds restarts race race-raft fuzz processes curl zookeeper containers libraries page overload day dist platforms newest-go clients mutations)
 
 .PHONY: $(LONG_PARTS) processes slow download
-.PHONY: help runner installed test-integration integration peers mutate
+.PHONY: help runner installed test-integration integration peers mutate lint-javascript
 .PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build: ## Build ./holt
@@ -58,7 +58,7 @@ test: ## Run the quick tests of every package, and a cluster that loses its lead
 
 # The order pairs the tests that mostly wait with CPU-bound targets.
 test-integration: installed runner ## Run the slow tests, the linters, the race detector and the tests that need other programs
-	$(MAKE) --jobs=2 --keep-going --old-file=runner processes slow integration race lint page clients peers format
+	$(MAKE) --jobs=2 --keep-going --old-file=runner processes slow integration race lint lint-javascript page clients peers format
 
 # Downloads only the modules that "make test" needs. The go command fetches GOMAXPROCS of them at a time.
 download:
@@ -188,6 +188,9 @@ format: ## Check the formatting of the Go files
 # The linter includes go vet's checks, so the tests run with -vet=off.
 lint: ## Run golangci-lint
 	$(ALIKE) ./tests/scripts/lint
+
+lint-javascript: ## Run oxlint on the JavaScript files that were added after 0.18.0
+	./tests/scripts/lint-javascript
 
 # Type-checks the web UI, runs its tests that need no browser, and verifies that the editor bundle matches its sources.
 page: ## Type-check the web UI and run its unit tests
