@@ -50,6 +50,9 @@ const (
 type change struct {
 	Kind   changeKind
 	Member command.MemberSpec // only Name is set for a removal or a transfer, and nothing for an upgrade
+	// Term, unless it is zero, is the only term in which the leader may accept the change. The requester of a transfer then
+	// knows which elections came after it, even if no response arrives. Releases before 0.19.0 ignore it.
+	Term uint64 `json:",omitempty"`
 }
 
 // changeResponse is the response to a change. The change succeeded if all fields except Index are zero.
@@ -59,7 +62,12 @@ type changeResponse struct {
 	Detail  string               `json:",omitempty"`
 	Again   bool                 `json:",omitempty"` // not applied: the recipient is not, or is no longer, the leader
 	Unknown bool                 `json:",omitempty"`
+	// ElectionPending means that the failure in the other fields is an electionPendingError.
+	ElectionPending bool `json:",omitempty"`
 }
+
+// oldElectionPending ends the Detail with which releases before 0.19.0, which lack ElectionPending, report that condition.
+const oldElectionPending = "although it may still do so"
 
 // AddMember adds a member, or updates the address, URL or role of an existing one. It can be called on any member and
 // returns once the change is committed. A voter that is new or has moved starts as a non-voter, and the leader promotes it
@@ -70,18 +78,12 @@ func (n *Node) AddMember(ctx context.Context, m command.MemberSpec) error {
 	if err := checkSpec(m); err != nil {
 		return err
 	}
-	return n.change(ctx, change{changeAdd, m})
+	return n.change(ctx, change{Kind: changeAdd, Member: m})
 }
 
 // RemoveMember removes a member. It can be called on any member. A leader transfers leadership before it is removed.
 func (n *Node) RemoveMember(ctx context.Context, name string) error {
-	return n.change(ctx, change{changeRemove, command.MemberSpec{Name: name}})
-}
-
-// Transfer transfers leadership to the named voter, or to the most up-to-date voter if to is empty, and returns once
-// the old leader has stepped down. Another voter can win the election that follows. It can be called on any member.
-func (n *Node) Transfer(ctx context.Context, to string) error {
-	return n.change(ctx, change{changeTransfer, command.MemberSpec{Name: to}})
+	return n.change(ctx, change{Kind: changeRemove, Member: command.MemberSpec{Name: name}})
 }
 
 // change sends a change to the leader and retries, with the next leader if necessary. Retrying is safe, because a
@@ -89,39 +91,37 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 func (n *Node) change(ctx context.Context, ch change) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	first, unknown := "", false // first is the leader at the first attempt
+	unknown := false
 	for {
-		if first != "" && n.transferred(ch, first) {
-			return nil
-		}
-		if first == "" {
-			first = n.role().leader
-		}
-		index, err := n.askChange(ctx, ch)
+		index, err := n.askChange(ctx, n.role(), ch)
 		var refused *command.ChangeError
 		switch {
 		case err == nil:
-			n.waitChangeVisible(ctx, ch, index, first)
+			n.waitChangeVisible(ctx, index)
 			return nil
 		case errors.As(err, &refused):
 			return afterUnknown(ch, refused, unknown)
 		case errors.Is(err, command.ErrUnknown):
 			unknown = true
 		}
-		pause := time.NewTimer(changePause)
-		select {
-		case <-pause.C:
-			continue
-		case <-ctx.Done():
-			err = command.ErrNoLeader
-		case <-n.stop:
-			err = command.ErrShuttingDown
+		if err := n.pauseChange(ctx); err != nil {
+			if unknown {
+				return command.ErrUnknown
+			}
+			return err
 		}
-		pause.Stop()
-		if unknown {
-			return command.ErrUnknown
-		}
-		return err
+	}
+}
+
+// pauseChange waits for the next attempt of a change. If there can be none, it returns ErrNoLeader or ErrShuttingDown.
+func (n *Node) pauseChange(ctx context.Context) error {
+	select {
+	case <-time.After(changePause):
+		return nil
+	case <-ctx.Done():
+		return command.ErrNoLeader
+	case <-n.stop:
+		return command.ErrShuttingDown
 	}
 }
 
@@ -136,35 +136,16 @@ func afterUnknown(ch change, refused *command.ChangeError, unknown bool) error {
 	return refused
 }
 
-// transferred reports whether ch is a leadership transfer that has completed.
-func (n *Node) transferred(ch change, from string) bool {
-	if ch.Kind != changeTransfer {
-		return false
-	}
-	now := n.role().leader
-	if ch.Member.Name == "" {
-		return now != "" && now != from
-	}
-	return now == ch.Member.Name
-}
-
 // waitChangeVisible waits up to changeVisibleTimeout for the change to become visible on this member, so that the
 // caller can read it here.
-func (n *Node) waitChangeVisible(ctx context.Context, ch change, index uint64, from string) {
+func (n *Node) waitChangeVisible(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, changeVisibleTimeout)
 	defer cancel()
-	if ch.Kind != changeTransfer {
-		n.progress.atIndex(ctx, index)
-		return
-	}
-	for !n.transferred(ch, from) && ctx.Err() == nil && n.sleep(roundPause) {
-		continue
-	}
+	n.progress.atIndex(ctx, index)
 }
 
-// askChange makes one attempt to have the leader apply a change.
-func (n *Node) askChange(ctx context.Context, ch change) (index uint64, err error) {
-	r := n.role()
+// askChange makes one attempt to have the leader of r apply a change.
+func (n *Node) askChange(ctx context.Context, r role, ch change) (index uint64, err error) {
 	if r.leads {
 		return n.makeChange(ctx, ch)
 	}
@@ -189,9 +170,17 @@ func (n *Node) askChange(ctx context.Context, ch change) (index uint64, err erro
 		}
 		return 0, command.ErrUnknown
 	}
+	return parseChangeResponse(b)
+}
+
+// parseChangeResponse returns the results of the leader's makeChange.
+func parseChangeResponse(b []byte) (index uint64, err error) {
 	var a changeResponse
 	if err := json.Unmarshal(b, &a); err != nil {
 		return 0, command.ErrUnknown
+	}
+	if a.ElectionPending || strings.HasSuffix(a.Detail, oldElectionPending) {
+		return 0, electionPendingError{a.err()}
 	}
 	return a.Index, a.err()
 }
@@ -220,7 +209,7 @@ func (n *Node) onChange(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]b
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	index, err := n.makeChange(ctx, ch)
-	a := changeResponse{Index: index}
+	a := changeResponse{Index: index, ElectionPending: errors.As(err, new(electionPendingError))}
 	var refused *command.ChangeError
 	switch {
 	case err == nil:
@@ -257,7 +246,7 @@ func checkSpec(m command.MemberSpec) error {
 
 // makeChange applies a change on the leader. Changes are serialized, and each waits at most changeWait for its turn. It
 // returns the index of the change's entry or of a later one. Any error other than *command.ChangeError and ErrUnknown
-// means that nothing was changed and that the request should be sent to the current leader.
+// means that the membership was not changed and that the request should be sent to the current leader.
 func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err error) {
 	wait, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
@@ -268,6 +257,9 @@ func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err err
 		return 0, command.Refuse(command.ChangeInProgress, "another membership change is in progress")
 	case <-n.stop:
 		return 0, command.ErrShuttingDown
+	}
+	if ch.Term != 0 && ch.Term != n.raft.CurrentTerm() {
+		return 0, errNotReady
 	}
 	if ch.Kind == changeTransfer {
 		return 0, n.handOver(ctx, ch.Member.Name)

@@ -37,6 +37,12 @@ var (
 	errNoElection      = errors.New("it did not start an election in time, although it may still do so")
 )
 
+// electionPendingError wraps the error of a handover that gave up after its call for an election. The call may have arrived or
+// may still arrive, so the successor can win nevertheless.
+type electionPendingError struct{ error }
+
+func (e electionPendingError) Unwrap() error { return e.error }
+
 // entryGate keeps a leader's log from growing during a handover, so that the successor can catch up. It is independent of
 // the outbox's slots, which a stuck Apply holds.
 type entryGate struct {
@@ -102,8 +108,9 @@ func (n *Node) awaitVotersFollow(ctx context.Context, term uint64) {
 	}
 }
 
-// handOver transfers leadership to the named voter, or to the best successor if to is empty. It returns the same
-// errors as makeChange.
+// handOver transfers leadership to the named voter, or to the best successor if to is empty. It returns nil once this
+// member has stepped down, although any voter can win the election. Its errors are those of makeChange, possibly inside an
+// electionPendingError.
 func (n *Node) handOver(ctx context.Context, to string) error {
 	r := n.role()
 	if !r.leads {
@@ -120,19 +127,32 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	if !n.gate.closed.CompareAndSwap(false, true) {
 		return errNotReady
 	}
+	called := false
 	if err = n.awaitWholeLog(ctx, r, next.server); err == nil {
 		err = n.callElection(ctx, r, next)
+		called = !declinedElection(err)
 	}
 	n.gate.closed.Store(false)
 	switch {
 	case err == nil:
 		return nil
 	case !n.sleep(2 * refusedPause): // The writes that were held back go before another attempt.
-		return command.ErrShuttingDown
+		err = command.ErrShuttingDown
 	case n.role() != r:
-		return errNotReady
+		err = errNotReady
+	default:
+		err = command.Refuse(command.ChangeUnsafe, "%q did not take over: %v", next.Name, err)
 	}
-	return command.Refuse(command.ChangeUnsafe, "%q did not take over: %v", next.Name, err)
+	if called {
+		return electionPendingError{err}
+	}
+	return err
+}
+
+// declinedElection reports whether err is a successor's response that it will not start an election. The library passes on
+// only the text of another member's error.
+func declinedElection(err error) bool {
+	return err != nil && (err.Error() == errNoVote.Error() || err.Error() == errUnconfirmedLeader.Error())
 }
 
 // awaitWholeLog waits up to one heartbeat until next has acknowledged every entry of this member, which leads as r. The gate

@@ -72,9 +72,10 @@ type direction struct{ from, to string }
 
 // linkFault affects the connections of one direction.
 type linkFault struct {
-	noDials bool
-	delay   time.Duration
-	mtu     int // see LoseLargePackets
+	noVoteRequests bool
+	noDials        bool
+	delay          time.Duration
+	mtu            int // see LoseLargePackets
 }
 
 func (c *Cluster) direction(from, to int) direction {
@@ -121,21 +122,41 @@ func (d *dialed) awaitDialable(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// rpcTimeoutNow is the type of the Raft request that completes a leadership transfer.
-const rpcTimeoutNow = 3
+// These are the types of the Raft requests for a vote, and for the election that completes a leadership transfer.
+const (
+	rpcRequestVote = 1
+	rpcTimeoutNow  = 3
+)
+
+// BlockVoteRequests drops the requests for votes that a member sends, until Heal.
+func (c *Cluster) BlockVoteRequests(from int) {
+	for to := range c.Len() {
+		c.dialed.faults.Store(c.direction(from, to), linkFault{noVoteRequests: true})
+	}
+}
+
+// ElectionCalls returns how often a leader has told its successor to take over.
+func (c *Cluster) ElectionCalls() int { return int(c.dialed.electionCalls.Load()) }
 
 // BlockTransfers drops the requests with which a leader tells its successor to take over, for the rest of the test.
 func (c *Cluster) BlockTransfers() { c.dialed.noTransfers.Store(true) }
 
-// delayedConn is a dialed connection that is subject to SlowLink and BlockTransfers.
+// delayedConn is a dialed connection that is subject to the faults of its link and to BlockTransfers.
 type delayedConn struct{ *dialedConn }
 
 // Write waits for the link's delay and then writes b.
 func (c delayedConn) Write(b []byte) (int, error) {
-	if c.set.noTransfers.Load() && isRequest(recordData(b), rpcTimeoutNow) {
-		return len(b), nil
+	const maxCallBytes = 512 // Larger writes are not worth decoding.
+	if len(b) <= maxCallBytes && isRequest(recordData(b), rpcTimeoutNow) {
+		c.set.electionCalls.Add(1)
+		if c.set.noTransfers.Load() {
+			return len(b), nil
+		}
 	}
 	fault := c.set.fault(c.from, c.to)
+	if fault.noVoteRequests && isRequest(recordData(b), rpcRequestVote) {
+		return len(b), nil
+	}
 	if fault.mtu > 0 && (len(b) > fault.mtu || c.clogged.Load()) {
 		c.clogged.Store(true)
 		return len(b), nil

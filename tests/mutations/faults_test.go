@@ -2062,6 +2062,18 @@ var faults = map[string][]mutation{
 		test: "TestEvictionQueueMatchesASortedSet",
 	}},
 	"Members": {{
+		name: "a transfer succeeds whichever member wins",
+		pkg:  "raftfsm",
+		old:  "case completesTransfer(winner, before.leader, to):",
+		new:  "case true:",
+		test: "TestATransferNamesAnotherWinner",
+	}, {
+		name: "a leader accepts a request for a transfer from an earlier term",
+		pkg:  "raftfsm",
+		old:  "ch.Term != 0 && ch.Term != n.raft.CurrentTerm()",
+		new:  "false",
+		test: "TestALateRequestForATransferCallsNoElection",
+	}, {
 		name: "a new cluster starts without its rules",
 		pkg:  "raftfsm",
 		old:  "if n.clusterIsNew() {",
