@@ -35,12 +35,22 @@ func (e *UnsafeError) Error() string {
 		e.Pod, e.Healthy, e.Voters, strings.Join(e.Unhealthy, ", "))
 }
 
-// Resize makes the next change that brings the membership in the leader's report closer to r, and describes it. It
+// A Resizer takes the steps of one resize. Its zero value is ready to use.
+type Resizer struct {
+	transfers map[string]int // how often each voter was asked to take over
+}
+
+// Resize is like Resizer.Step, but does not know which voters have failed to take over in earlier calls.
+func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replicas, restart bool) (string, error) {
+	return new(Resizer).Step(ctx, c, report, r, restart)
+}
+
+// Step makes the next change that brings the membership in the leader's report closer to r, and describes it. It
 // returns "" and no error if there is nothing left to change. The caller must fetch a new report for each call.
 //
 // The names alone decide which members are added and removed. Their health can only delay a removal. Members that
 // belong to neither StatefulSet stay. If restart is set, a rolling update follows, and it must be safe too.
-func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replicas, restart bool) (string, error) {
+func (z *Resizer) Step(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replicas, restart bool) (string, error) {
 	model := slices.IndexFunc(report.Members, func(m wire.MemberReport) bool { return r.IsVoter(m.ID) && r.CheckPod(m.Member) == nil })
 	if model < 0 {
 		return "", fmt.Errorf("the cluster has no member with the name and the host names of a pod of %s", r.Voters.Name)
@@ -71,12 +81,24 @@ func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replic
 			return "", err
 		}
 		if !slices.ContainsFunc(staying, func(m wire.MemberReport) bool { return m.ID == report.Leader }) {
-			successor := staying[slices.IndexFunc(staying, isHealthyVoter)].ID
+			successor := z.nextSuccessor(staying)
 			_, err := c.Transfer(ctx, successor)
 			return "transferred leadership to " + successor, err
 		}
 	}
 	return "removed " + next.ID, c.RemoveMember(ctx, next.ID)
+}
+
+// nextSuccessor returns the healthy voters among members in turn, because one that has lost an election, such as a distant
+// one, is likely to lose again. There must be at least one.
+func (z *Resizer) nextSuccessor(members []wire.MemberReport) string {
+	healthy := slices.DeleteFunc(slices.Clone(members), func(m wire.MemberReport) bool { return !isHealthyVoter(m) })
+	next := slices.MinFunc(healthy, func(a, b wire.MemberReport) int { return cmp.Compare(z.transfers[a.ID], z.transfers[b.ID]) })
+	if z.transfers == nil {
+		z.transfers = make(map[string]int)
+	}
+	z.transfers[next.ID]++
+	return next.ID
 }
 
 // CheckRestart returns an *UnsafeError if a rolling update of the voters would lose the quorum. It judges the pods only by their

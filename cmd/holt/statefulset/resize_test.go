@@ -13,7 +13,8 @@ import (
 // model is a cluster that makes every requested change, however unsafe.
 type model struct {
 	wire.ClusterReport
-	restart bool // whether a rolling update follows
+	restart bool     // whether a rolling update follows
+	losers  []string // the voters that lose every election to the old leader
 }
 
 // newModel returns a healthy cluster with the given replicas and leader.
@@ -38,6 +39,9 @@ func (c *model) RemoveMember(_ context.Context, name string) error {
 }
 
 func (c *model) Transfer(_ context.Context, to string) (*wire.Cluster, error) {
+	if slices.Contains(c.losers, to) {
+		return nil, errors.New(to + " has lost")
+	}
 	c.Leader = to
 	return &wire.Cluster{}, nil
 }
@@ -118,6 +122,22 @@ func TestResizeTakesTheExpectedMembershipSteps(t *testing.T) {
 				t.Errorf("the resize took the steps %s\nwant %s", got, tt.want)
 			}
 		})
+	}
+}
+
+func TestResizeTriesEachHealthyVoterThatStaysAfterALostElection(t *testing.T) {
+	c := newModel(replicas(5, 0), "holt-4")
+	c.Members[1].Ready = false
+	c.losers = []string{"holt-0", "holt-2"}
+	var resizer Resizer
+	for _, want := range []string{"holt-0 has lost", "holt-2 has lost", "holt-0 has lost"} {
+		if _, err := resizer.Step(t.Context(), c, &c.ClusterReport, replicas(3, 0), false); err == nil || err.Error() != want {
+			t.Fatalf("Step() = %v, want the error %q", err, want)
+		}
+	}
+	c.Leader = "holt-0" // It has won after all, so no transfer is needed.
+	if step, err := resizer.Step(t.Context(), c, &c.ClusterReport, replicas(3, 0), false); err != nil || step != "removed holt-4" {
+		t.Errorf("Step() = %q, %v, want holt-4 to be removed", step, err)
 	}
 }
 

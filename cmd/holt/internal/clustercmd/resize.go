@@ -36,6 +36,8 @@ type clusterResizeCmd struct {
 
 	Revision     string `placeholder:"TEXT" and:"revision" help:"A checksum of the voters' new pod template."`
 	RevisionFrom string `placeholder:"FILE" and:"revision" completes:"file" help:"A file with the previous checksum. If it differs, the pods will restart, and the command refuses if that would lose the quorum."`
+
+	resizer statefulset.Resizer
 }
 
 // Help returns the detailed description for --help.
@@ -122,7 +124,7 @@ func (cmd *clusterResizeCmd) restartsPods() (bool, error) {
 // step makes one change, or prints the result and returns true if none is needed.
 func (cmd *clusterResizeCmd) step(ctx context.Context, con *cli.Console, want statefulset.Replicas, restart bool) (done bool, err error) {
 	err = cmd.withLeader(ctx, func(leader *client.Client, report *wire.ClusterReport) error {
-		change, err := statefulset.Resize(ctx, leader, report, want, restart)
+		change, err := cmd.resizer.Step(ctx, leader, report, want, restart)
 		if err != nil {
 			return err
 		}
