@@ -4036,6 +4036,10 @@ paths:
       operationId: postLeader
       tags: [operating]
       summary: Transfer leadership
+      description: |
+        The request calls at most one election, and waits for its result. If another member wins, which can be the old
+        leader, the response is 409 with `reconfig_unsafe`, and its `detail` names the winner. If no winner is known in
+        time, the response is 504. Do not repeat the request without checking the leader, because it could call another election.
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -4045,7 +4049,7 @@ paths:
             example: {id: n2}
       responses:
         "200":
-          description: Leadership was transferred, or the requested member was already the leader.
+          description: The requested member leads, or was already the leader. Without an `id`, a member other than the old leader leads.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -5370,8 +5374,9 @@ components:
           example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the change may or may not have been applied", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     ReconfigConflict:
       description: |
-        The cluster was not changed. With `reconfig_in_progress`, another change is in progress, and the request can
-        be retried. With `reconfig_unsafe`, too few voters are reachable to form a quorum before or after the change.
+        The requested change was not made. With `reconfig_in_progress`, another change is in progress, and the request can
+        be retried. With `reconfig_unsafe`, too few voters are reachable to form a quorum before or after the change,
+        or a new leader did not take over. In that case, an election may have made another member the leader.
         With `upgrade_blocked`, a member is too old for the new cluster version or is unreachable.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -5381,7 +5386,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:reconfig_unsafe", title: The membership change could cost the cluster its quorum, status: 409, detail: "\"n1\" is the last voter", code: reconfig_unsafe, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:reconfig_unsafe", title: "The change is unsafe, or a new leader did not take over", status: 409, detail: "\"n1\" is the last voter", code: reconfig_unsafe, path: "", zxid: 42, retryable: false}
     ChangeUnknown:
       description: |
         The outcome of the change is unknown; it may have been applied or may still be applied. Check with `GET
@@ -5393,7 +5398,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the outcome of the membership change is unknown; check GET /v1/cluster, or repeat the request, which is safe", code: outcome_unknown, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the outcome of the change to the cluster is unknown; check GET /v1/cluster", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     Gone:
       description: |
         The session has ended permanently. For at least an hour afterwards, `reason` says why. The request was not

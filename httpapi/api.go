@@ -244,8 +244,8 @@ type Cluster interface {
 	AddMember(ctx context.Context, m command.MemberSpec) error
 	// RemoveMember removes the named member.
 	RemoveMember(ctx context.Context, name string) error
-	// Transfer transfers leadership to a voter, or to the most up-to-date voter if to is "". It returns once the
-	// old leader has stepped down. Another voter can win the election that follows.
+	// Transfer transfers leadership to a voter, or to one of the leader's choice if to is "". It returns nil once that
+	// voter leads, a *command.ChangeError if it cannot or another member has won, and ErrUnknown if no winner is known in time.
 	Transfer(ctx context.Context, to string) error
 	// Upgrade raises the cluster to the newest version, unless it is already there.
 	Upgrade(ctx context.Context) error

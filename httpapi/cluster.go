@@ -190,7 +190,14 @@ func (a *API) postLeader(req *request) error {
 		}
 	}
 	req.auditTarget = body.ID
-	err := req.changeMembership(func(ctx context.Context) error { return a.cfg.Cluster.Transfer(ctx, body.ID) })
+	err := req.changeMembership(func(ctx context.Context) error {
+		err := a.cfg.Cluster.Transfer(ctx, body.ID)
+		if errors.Is(err, command.ErrUnknown) { // Unlike the other changes, a repeated transfer can have another effect.
+			return newProblem(wire.OutcomeUnknown, "the transfer may have started an election, and no winner is known yet"+
+				wire.HTTPAdvice+"check the leader with GET /v1/cluster before you stop a member or repeat the request")
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}

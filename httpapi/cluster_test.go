@@ -115,6 +115,9 @@ func TestRejectedMembershipChangeReportsTheReason(t *testing.T) {
 			if p.Retryable != c.retryable || (a.header.Get("Retry-After") != "") != c.retryable || !strings.Contains(p.Detail, c.detail) {
 				t.Errorf("%s returned %+v with Retry-After %q, want retryable = %t and a detail with %q", request, p, a.header.Get("Retry-After"), c.retryable, c.detail)
 			}
+			if request == "POST /v1/cluster/leader" && strings.Contains(p.Detail, "is safe") {
+				t.Errorf("%s returned %q, but a repeated transfer can call another election", request, p.Detail)
+			}
 		}
 	}
 }

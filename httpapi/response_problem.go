@@ -44,7 +44,7 @@ var problemKinds = map[wire.Code]problemKind{
 	wire.NotEmpty:             {409, "The znode has children", false},
 	wire.NoChildrenEphemerals: {409, "Ephemeral znodes cannot have children", false},
 	wire.ReconfigInProgress:   {409, "Another membership change is in progress", true},
-	wire.ReconfigUnsafe:       {409, "The membership change could cost the cluster its quorum", false},
+	wire.ReconfigUnsafe:       {409, "The change is unsafe, or a new leader did not take over", false},
 	wire.UpgradeBlocked:       {409, "The cluster version cannot be raised yet", false},
 	wire.AccessConflict:       {409, "The restore would drop access rules of the backup", false},
 	wire.SessionExpired:       {410, "The session has ended", false},

@@ -47,6 +47,25 @@ func TestClusterSubcommandsChangeMembersAndTheLeader(t *testing.T) {
 	}
 }
 
+// A script can tell from the exit status whether another member has won or the winner is unknown.
+func TestAFailedTransferAnnouncesNoLeader(t *testing.T) {
+	s := serve(t)
+	for _, c := range []struct {
+		result error
+		exit   int
+		err    string
+	}{
+		{command.Refuse(command.ChangeUnsafe, "n3 won the election"), cli.ExitRefused, "n3 won the election (reconfig_unsafe)"},
+		{command.ErrUnknown, cli.ExitUnknown, "no winner is known yet (outcome_unknown); check the leader with 'holt status'"},
+	} {
+		s.Node.Fail(apitest.Faults{Change: c.result})
+		exit, out, err := holt(t.Context(), "", "cluster", "transfer", "n2")
+		if exit != c.exit || out != "" || !strings.Contains(err, c.err) {
+			t.Errorf("exit status %d, stdout %q, stderr %q; want %d, no output and %q", exit, out, err, c.exit, c.err)
+		}
+	}
+}
+
 // cluster add --wait polls until the new voter reports that it is ready.
 func TestAddWaitsForTheMember(t *testing.T) {
 	s := serve(t)

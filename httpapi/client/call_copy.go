@@ -75,8 +75,8 @@ func (q *call) isRead() bool { return !q.write || q.prefix == txnPath && q.idemp
 // needsQuorum reports whether a member that is cut off cannot serve q.
 func (q *call) needsQuorum() bool { return q.write || !q.mayBeStale() && !q.allowStale }
 
-// mayCopy reports whether q is cheap and safe to have in flight twice. Being idempotent is not enough: two transfers of the
-// leadership would cause two elections, and a late request for a lock would acquire it again.
+// mayCopy reports whether q is cheap and safe to have in flight twice. Being idempotent is not enough: a late request for a
+// lock would acquire it again.
 func (q *call) mayCopy() bool {
 	safe := q.isRead() || q.key != "" || q.fenced
 	return safe && q.poll == nil && !q.checkFirst && len(q.body) <= maxCopiedBody

@@ -65,6 +65,8 @@ func TestConcurrentCallsFailOverOnlyFromAFaultyMember(t *testing.T) {
 		{"keyless", "slow", "", 7 * time.Second, 0, 1},
 		{"large", "slow", "", 7 * time.Second, 0, 1},
 		{"transfer", "slow", "", 7 * time.Second, 0, 1},
+		{"transfer", "frozen good", "", moved, 0, 2},
+		{"transfer", "deposed good", "", 10 * time.Second, callers, 2},
 	} {
 		t.Run(c.call+" "+c.endpoints, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

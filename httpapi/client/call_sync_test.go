@@ -123,6 +123,8 @@ func (m *conditionedMembers) RoundTrip(r *http.Request) (*http.Response, error) 
 	switch {
 	case r.URL.Path == "/v1/watch":
 		return respond(delay, http.StatusOK, open(zxid))
+	case r.URL.Path == "/v1/cluster/leader":
+		return respond(delay, http.StatusOK, `{"name":"a","leader":"b"}`)
 	case r.URL.Path == "/v1/keepalive":
 		return respond(delay, http.StatusOK, `[{"id":"id","timeout_ms":1000}]`)
 	case r.Method == http.MethodGet && r.URL.Path == "/v1/znodes/a":

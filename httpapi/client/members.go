@@ -39,10 +39,24 @@ func (c *Client) RemoveMember(ctx context.Context, name string) error {
 	return err
 }
 
-// Transfer transfers leadership to the named voter and returns the resulting cluster. An empty name selects the most
-// up-to-date voter.
+// Transfer transfers leadership to the named voter and returns the resulting cluster. An empty name selects an up-to-date
+// voter near the leader. If another member wins the election, a ReconfigUnsafe error names it.
+//
+// A transfer that may have started an election is not repeated, because that could start another one. The error is then
+// OutcomeUnknown, and Cluster shows the leader.
 func (c *Client) Transfer(ctx context.Context, to string) (*wire.Cluster, error) {
-	return doJSON[wire.Cluster](ctx, c, c.changeCall("/v1/cluster/leader", wire.NewLeader{ID: to}))
+	q := c.changeCall("/v1/cluster/leader", wire.NewLeader{ID: to})
+	q.idempotent = false
+	q.checkFirst = len(c.endpoints.list()) > 1 // The only attempt must not go to a frozen member if there is another.
+	cl, err := doJSON[wire.Cluster](ctx, c.Keyless(), q)
+	if err != nil {
+		return nil, err
+	}
+	if cl.Leader == "" || to != "" && cl.Leader != to { // Releases before 0.19.0 report success whichever member wins.
+		return nil, &Error{Op: q.op(), Problem: wire.Problem{Code: wire.OutcomeUnknown, Title: "Outcome unknown",
+			Detail: "the transfer started an election, but " + cl.Name + " does not report the requested leader"}}
+	}
+	return cl, nil
 }
 
 // Upgrade raises the cluster to the newest version that its members support, and returns the resulting cluster. It is

@@ -66,3 +66,27 @@ func TestMembershipChangeIsRetriedWhileAnotherIsInProgress(t *testing.T) {
 		t.Errorf("the unsafe change was sent %d times, want 1", n)
 	}
 }
+
+// A second attempt could call a second election. That holds for a client with an idempotency key too.
+func TestATransferWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
+	s, c := serve(t)
+	for name, inject := range map[string]func(){
+		"a lost response": func() { s.Lose(1) },
+		"no known winner": func() { s.Node.Fail(apitest.Faults{Change: command.ErrUnknown}) },
+	} {
+		inject()
+		before := len(s.Requests())
+		_, err := c.Keyed("key").Transfer(t.Context(), "n2")
+		if sent := len(s.Requests()) - before; !errors.Is(err, client.OutcomeUnknown) || sent != 1 {
+			t.Errorf("with %s, Transfer() = %v after %d requests, want outcome_unknown after one", name, err, sent)
+		}
+	}
+}
+
+// A member of an older release responds with 200 whichever member has won.
+func TestATransferSucceedsOnlyIfTheResponseNamesTheRequestedLeader(t *testing.T) {
+	c, _, _ := connectConditioned(t, client.NoSync, "good")
+	if _, err := c.Transfer(t.Context(), "c"); !errors.Is(err, client.OutcomeUnknown) {
+		t.Errorf("Transfer() to c = %v although b leads, want outcome_unknown", err)
+	}
+}

@@ -177,6 +177,38 @@ func TestOnlyASuperuserHasTheActionsOfTheOverview(t *testing.T) {
 	root.NotSee("Make leader")
 }
 
+// The dialog for a transfer names another winner, and says so if it does not know the result.
+func TestATransferThatFailsAnnouncesNoLeader(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	next := c.Followers()[0]
+	b := startProxy(t, c.Leader())
+	p := chromium.Open(t, b.URL+"/ui/#/cluster", Options{})
+	p.Click("button", "Make leader: "+next.Name)
+	d := p.Within("dialog", "Make "+next.Name)
+	for _, result := range []struct {
+		status        int
+		problem, want string
+	}{
+		{http.StatusConflict, `{"status":409,"code":"reconfig_unsafe","detail":"z won the election"}`, "z won the election"},
+		{http.StatusGatewayTimeout, `{"status":504,"code":"outcome_unknown"}`, "It is not known whether " + next.Name + " has taken over."},
+	} {
+		b.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+			if r.URL.Path != "/v1/cluster/leader" {
+				return false
+			}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.Header().Set("Holt-Zxid", "1")
+			w.WriteHeader(result.status)
+			_, _ = w.Write([]byte(result.problem))
+			return true
+		})
+		d.Click("button", "Transfer leadership")
+		d.See(result.want)
+		p.NotSee("is now the leader")
+	}
+}
+
 // chartedRequests reads the rates of one line from the legend of the chart of requests, for each of the last n intervals.
 func chartedRequests(p *Page, line string, n int) (rates []float64) {
 	p.t.Helper()

@@ -8,6 +8,7 @@ import { plural } from "../widgets/format.js"
 import { faultTolerance } from "../connection/health.js"
 import { button, checkWritable, curlBox, input, rejectIf, toastSuccess } from "../widgets/helpers.js"
 import { visible } from "../connection/path.js"
+import { asProblem } from "../connection/problems.js"
 import { localError } from "../connection/subtree.js"
 
 /** Fetches the members' reports, even if this member is behind. @param {App} app @returns {Promise<Cluster>} */
@@ -25,7 +26,15 @@ export function transferDialog(app, id, onDone) {
   if (!checkWritable(app)) return
   const url = app.api.url("/v1/cluster/leader"), name = visible(id)
   async function run() {
-    await app.api.writeOnce("POST", url, { json: { id } }).finally(onDone)
+    try {
+      await app.api.writeOnce("POST", url, { json: { id } })
+    } catch (err) {
+      if (asProblem(err).code !== "outcome_unknown") throw err
+      throw localError(`It is not known whether ${name} has taken over. ` +
+        "Check which member leads before you stop one or try again.")
+    } finally {
+      onDone()
+    }
     toastSuccess(app, `Member ${id} is now the leader.`)
   }
   openDialog({ title: `Make ${name} the leader`, buttons: [{ label: "Transfer leadership", kind: "main", run }], body: [

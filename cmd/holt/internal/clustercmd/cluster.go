@@ -4,6 +4,7 @@ package clustercmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -225,13 +226,22 @@ type clusterTransferCmd struct {
 	Name string `arg:"" optional:"" help:"The new leader (default: an up-to-date voter near the current leader)."`
 }
 
+// Help returns the detailed description for --help.
+func (*clusterTransferCmd) Help() string {
+	return "The subcommand calls one election and waits for its result. It exits with status 0 if the requested member leads, " +
+		"with 7 if the transfer was refused or another member won, and with 5 if no winner was known in time."
+}
+
 // Run transfers leadership.
 func (cmd *clusterTransferCmd) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	cl, err := c.Transfer(ctx, cmd.Name)
+	if errors.Is(err, client.OutcomeUnknown) {
+		return cli.WithAdvice(err, "check the leader with 'holt status' before you stop a member or try again")
+	}
 	if err != nil {
 		return err
 	}
-	return con.Report(cl, "%s is the leader\n", cmp.Or(cl.Leader, cmd.Name, "another member"))
+	return con.Report(cl, "%s is the leader\n", cl.Leader)
 }
 
 type clusterUpgradeCmd struct {
