@@ -1,5 +1,3 @@
-//go:build !race
-
 package socket
 
 import (
@@ -10,7 +8,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-	"unsafe"
 )
 
 // maxCallBytes bounds one system call, because the garbage collector cannot stop the world until the call returns.
@@ -138,14 +135,14 @@ func (d *direction) write(fd uintptr) (finished bool) {
 func (d *direction) call(number, fd uintptr) (ready bool) {
 	rest := d.buffer[d.done:]
 	for {
-		n, _, errno := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), maxCallBytes)))
+		n, errno := readOrWrite(number, fd, rest[:min(len(rest), maxCallBytes)])
 		switch errno {
 		case syscall.EINTR:
 			continue
 		case syscall.EAGAIN:
 			return false
 		case 0:
-			d.done += int(n)
+			d.done += n
 		}
 		d.errno = errno
 		return true

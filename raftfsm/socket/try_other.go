@@ -1,4 +1,4 @@
-//go:build !windows && (!linux || race)
+//go:build !windows && !linux
 
 package socket
 
