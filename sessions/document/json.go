@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -84,24 +85,21 @@ func Encode(entries []Entry, format Format, limit int) ([]byte, error) {
 	if size > limit {
 		return nil, &LimitError{limit, "bytes"}
 	}
+	out := output{limit: limit}
+	out.grow(size + len(entries)*len(`"":"",`))
 	if format.YAML {
-		return (&yamlEncoder{Format: format, limit: limit}).encode(entries)
+		return (&yamlEncoder{Format: format, out: out}).encode(entries)
 	}
-	e := jsonEncoder{rest: entries, format: format}
-	e.out.Grow(size + len(entries)*len(`"":"",`))
-	err := e.writeZnode(true)
-	e.out.WriteByte('\n')
-	if err == nil && e.out.Len() > limit {
-		err = &LimitError{limit, "bytes"}
-	}
-	if err != nil {
+	e := jsonEncoder{out: out, rest: entries, format: format}
+	if err := e.writeZnode(true); err != nil {
 		return nil, err
 	}
-	return e.out.Bytes(), nil
+	e.out.writeByte('\n')
+	return e.out.result()
 }
 
 type jsonEncoder struct {
-	out    bytes.Buffer
+	out    output
 	rest   []Entry // the znodes that have not been written
 	format Format
 }
@@ -118,23 +116,23 @@ func (e *jsonEncoder) writeZnode(isTop bool) error {
 		e.writeData(z)
 		return nil
 	}
-	e.out.WriteByte('{')
-	start := e.out.Len()
+	e.out.writeByte('{')
+	start := e.out.size()
 	if z.Data != "" {
-		e.out.WriteString(`"` + ownData + `":`)
+		e.out.write(`"` + ownData + `":`)
 		e.writeData(z)
 	}
 	for childFollows() {
-		if e.out.Len() > start {
-			e.out.WriteByte(',')
+		if e.out.size() > start {
+			e.out.writeByte(',')
 		}
 		writeJSONString(&e.out, e.format.key(e.rest[0].Path, z.Data != ""))
-		e.out.WriteByte(':')
+		e.out.writeByte(':')
 		if err := e.writeZnode(false); err != nil {
 			return err
 		}
 	}
-	e.out.WriteByte('}')
+	e.out.writeByte('}')
 	return nil
 }
 
@@ -144,36 +142,56 @@ func (e *jsonEncoder) writeData(z Entry) {
 		if z.Type == znode.NumberType {
 			z.Data = toJSONNumber(z.Data)
 		}
-		e.out.WriteString(z.Data)
+		e.out.write(z.Data)
 	case znode.BooleanType:
-		e.out.WriteString(strings.ToLower(z.Data))
+		e.out.write(strings.ToLower(z.Data))
 	case znode.ListType:
 		if strings.ContainsAny(z.Data, " \t\r\n") {
 			z.Data = compact(z.Data)
 		}
-		e.out.WriteString(z.Data)
+		e.out.write(z.Data)
 	case znode.NullType:
-		e.out.WriteString("null")
+		e.out.write("null")
 	case znode.MappingType:
-		e.out.WriteString("{}")
+		e.out.write("{}")
 	default:
 		writeJSONString(&e.out, z.Data)
 	}
 }
 
-func writeJSONString(w *bytes.Buffer, s string) {
+func writeJSONString(w *output, s string) {
+	switch {
+	case isPlainJSON(s):
+		w.writeEnclosed('"', s)
+	case len(s) <= pieceBytes:
+		encodeJSONString(w, s)
+		w.text = bytes.TrimSuffix(w.text, []byte("\n"))
+	default:
+		w.writeInPieces(s, appendJSONString)
+	}
+}
+
+// encodeJSONString writes a JSON string and a newline.
+func encodeJSONString(w io.Writer, s string) {
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(s) // Encoding a string to memory cannot fail.
+}
+
+func appendJSONString(b []byte, s string) []byte {
+	w := bytes.NewBuffer(b)
+	encodeJSONString(w, s)
+	return bytes.TrimSuffix(w.Bytes(), []byte("\n"))
+}
+
+// isPlainJSON reports whether s is ASCII that needs no escapes.
+func isPlainJSON(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			encoder := json.NewEncoder(w)
-			encoder.SetEscapeHTML(false)
-			_ = encoder.Encode(s) // Encoding a string to memory cannot fail.
-			w.Truncate(w.Len() - len("\n"))
-			return
+			return false
 		}
 	}
-	w.WriteByte('"')
-	w.WriteString(s)
-	w.WriteByte('"')
+	return true
 }
 
 // compact returns valid JSON without its white space.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -162,11 +163,11 @@ func (b *Builder) addValue(path znode.Path, key, value *yaml.Node, onlyData bool
 		return b.addItems(path, value)
 	case value.Kind == yaml.SequenceNode:
 		b.find(path).dataIsList = true
-		var list bytes.Buffer
+		list := output{limit: math.MaxInt} // writeJSON checks the size, so that its error has a line.
 		if err := b.writeJSON(&list, value, 0); err != nil {
 			return err
 		}
-		data = list.String()
+		data = string(list.text)
 	case yamlfile.IsNull(value):
 		data = ""
 	case value.Tag == "!!binary":
@@ -369,9 +370,9 @@ var jsonLiterals = map[string]string{
 }
 
 // writeJSON writes a list, or a value within one, as compact JSON.
-func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
-	if w.Len() > b.options.MaxBytes {
-		return atLine(n, b.charge(0, w.Len()))
+func (b *Builder) writeJSON(w *output, n *yaml.Node, depth int) error {
+	if w.size() > b.options.MaxBytes {
+		return atLine(n, b.charge(0, w.size()))
 	}
 	n, err := b.visit(n, depth)
 	if err != nil {
@@ -382,22 +383,22 @@ func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 	case n.Kind == yaml.MappingNode:
 		return b.writeJSONObject(w, n, depth)
 	case n.Kind == yaml.SequenceNode:
-		w.WriteByte('[')
+		w.writeByte('[')
 		for i, item := range n.Content {
 			if i > 0 {
-				w.WriteByte(',')
+				w.writeByte(',')
 			}
 			if err := b.writeJSON(w, item, depth+1); err != nil {
 				return err
 			}
 		}
-		w.WriteByte(']')
+		w.writeByte(']')
 	case isPlain && jsonLiterals[n.Value] != "":
-		w.WriteString(jsonLiterals[n.Value])
+		w.write(jsonLiterals[n.Value])
 	case isPlain && json.Valid([]byte(n.Value)):
-		w.WriteString(n.Value)
+		w.write(n.Value)
 	case b.options.Values == TypedValues && b.isOtherNumber(n):
-		w.WriteString(toJSONNumber(n.Value))
+		w.write(toJSONNumber(n.Value))
 	default:
 		b.warnIfDisputed(n)
 		writeJSONString(w, n.Value)
@@ -405,22 +406,22 @@ func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 	return nil
 }
 
-func (b *Builder) writeJSONObject(w *bytes.Buffer, mapping *yaml.Node, depth int) error {
+func (b *Builder) writeJSONObject(w *output, mapping *yaml.Node, depth int) error {
 	fields, err := b.fields(mapping, depth)
 	if err != nil {
 		return err
 	}
-	w.WriteByte('{')
+	w.writeByte('{')
 	for i, f := range fields {
 		if i > 0 {
-			w.WriteByte(',')
+			w.writeByte(',')
 		}
 		writeJSONString(w, f.name)
-		w.WriteByte(':')
+		w.writeByte(':')
 		if err := b.writeJSON(w, f.value, depth+1); err != nil {
 			return err
 		}
 	}
-	w.WriteByte('}')
+	w.writeByte('}')
 	return nil
 }

@@ -293,7 +293,7 @@ func (p *Plan) Base(limit int) ([]byte, error) {
 	if !errors.As(err, new(*NotTextError)) && !misreadsLists && !respells && header == nil {
 		return text, err
 	}
-	if text, err = (&yamlEncoder{Format: format, limit: limit, allVerbatim: true}).encode(entries); err != nil {
+	if text, err = (&yamlEncoder{Format: format, out: output{limit: limit}, allVerbatim: true}).encode(entries); err != nil {
 		return nil, err
 	}
 	return json.Marshal(string(header) + string(text))

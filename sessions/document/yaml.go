@@ -1,7 +1,6 @@
 package document
 
 import (
-	"bytes"
 	"encoding/base64"
 	"regexp"
 	"strconv"
@@ -66,14 +65,13 @@ func (w *Writer) AddEntry(e Entry) error {
 
 // YAML returns the document, or an error if it is too large for Parse.
 func (w *Writer) YAML() ([]byte, error) {
-	e := yamlEncoder{limit: MaxBytes, exact: true, allVerbatim: w.limits != nil && w.limits.values+w.listItems > MaxValues}
+	e := yamlEncoder{out: output{limit: MaxBytes}, exact: true, allVerbatim: w.limits != nil && w.limits.values+w.listItems > MaxValues}
 	return e.encode(w.entries)
 }
 
 type yamlEncoder struct {
 	Format
-	out         bytes.Buffer
-	limit       int
+	out         output
 	exact       bool // every byte must be kept
 	allVerbatim bool // every list is written as a verbatimList
 }
@@ -81,7 +79,7 @@ type yamlEncoder struct {
 // encode is Encode for YAML.
 func (e *yamlEncoder) encode(znodes []Entry) ([]byte, error) {
 	var hasData []bool // for the current znode and its ancestors, by level
-	for i := 0; i < len(znodes) && e.out.Len() <= e.limit; i++ {
+	for i := 0; i < len(znodes) && !e.out.overflowed(); i++ {
 		z := znodes[i]
 		level := z.Path.Depth() - znodes[0].Path.Depth()
 		hasData = append(hasData[:level], z.Data != "")
@@ -93,7 +91,7 @@ func (e *yamlEncoder) encode(znodes []Entry) ([]byte, error) {
 				e.writeValue(level, z)
 				continue
 			}
-			e.out.WriteByte('\n')
+			e.out.writeByte('\n')
 		case hasChildren || e.typeOf(z) != znode.MappingType:
 		case !e.exact:
 			return []byte("{}\n"), nil
@@ -105,10 +103,7 @@ func (e *yamlEncoder) encode(znodes []Entry) ([]byte, error) {
 			e.writeValue(level+1, z)
 		}
 	}
-	if e.out.Len() > e.limit {
-		return nil, &LimitError{e.limit, "bytes"}
-	}
-	return e.out.Bytes(), nil
+	return e.out.result()
 }
 
 func indent(level int) string { return strings.Repeat("  ", level) }
@@ -118,31 +113,31 @@ func (e *yamlEncoder) writeKey(margin, key string) {
 	if len(key) > maxImplicitKeyBytes {
 		key = "? " + key + "\n" + strings.Repeat(" ", len(margin))
 	}
-	e.out.WriteString(margin + key + ":")
+	e.out.write(margin + key + ":")
 }
 
 // writeValue completes the line of a key. level is the indentation of any further lines.
 func (e *yamlEncoder) writeValue(level int, z Entry) {
 	switch t := e.typeOf(z); {
 	case !utf8.ValidString(z.Data):
-		e.out.WriteString(" !!binary " + base64.StdEncoding.EncodeToString([]byte(z.Data)) + "\n")
+		e.out.write(" !!binary " + base64.StdEncoding.EncodeToString([]byte(z.Data)) + "\n")
 	case t == znode.StringType:
 		if !e.Text && TypeOf(z.Data, znode.NoType) != t {
-			e.out.WriteString(" !!str")
+			e.out.write(" !!str")
 		}
 		e.writeString(level, z.Data, "")
 	case t == znode.NullType:
-		e.out.WriteString(" null\n")
+		e.out.write(" null\n")
 	case t == znode.MappingType:
-		e.out.WriteString(" {}\n")
+		e.out.write(" {}\n")
 	case t == znode.NumberType && z.Type == t && (versionLike.MatchString(z.Data) || !isNumber(z.Data)):
 		tag := " !!int " // Without a tag, Parse takes these for numbers only with TypedValues.
 		if strings.Contains(z.Data, ".") {
 			tag = " !!float "
 		}
-		e.out.WriteString(tag + z.Data + "\n")
+		e.out.write(tag + z.Data + "\n")
 	case t != znode.ListType:
-		e.out.WriteString(" " + yamlLiteral(z.Data) + "\n")
+		e.out.write(" " + yamlLiteral(z.Data) + "\n")
 	case e.allVerbatim || e.exact && !isCanonicalList(z.Data):
 		e.writeString(level, z.Data, " "+verbatimList)
 	default:
@@ -169,19 +164,25 @@ func (e *yamlEncoder) writeString(level int, text, comment string) {
 	body, endsLine := strings.CutSuffix(text, "\n")
 	fitsBlock := strings.Contains(text, "\n") && body != "" && body == strings.TrimSpace(body) && isPrintable(body, "\n\t")
 	if !fitsBlock || len(indent(level))*strings.Count(text, "\n") > maxBlockGrowth*len(text) {
-		e.out.WriteString(" " + quote(text) + comment + "\n")
+		e.out.writeByte(' ')
+		if len(text) > pieceBytes && !isPrintable(text, "") {
+			e.out.writeInPieces(text, strconv.AppendQuote) // as quote would
+		} else {
+			e.out.write(quote(text))
+		}
+		e.out.write(comment + "\n")
 		return
 	}
-	e.out.WriteString(" |")
+	e.out.write(" |")
 	if !endsLine {
-		e.out.WriteByte('-')
+		e.out.writeByte('-')
 	}
-	e.out.WriteString(comment + "\n")
+	e.out.write(comment + "\n")
 	for line := range strings.SplitSeq(body, "\n") {
 		if line != "" {
-			e.out.WriteString(indent(level) + line)
+			e.out.write(indent(level) + line)
 		}
-		e.out.WriteByte('\n')
+		e.out.writeByte('\n')
 	}
 }
 
@@ -194,28 +195,28 @@ func (e *yamlEncoder) writeBlock(s *yamlfile.JSONScanner, level, maxLevel int) {
 	case rest[0] == '"':
 		e.writeString(level, nextString(s), "")
 	case mayIndent && strings.HasPrefix(rest, `{"`):
-		e.out.WriteByte('\n')
+		e.out.writeByte('\n')
 		e.writeFields(s, indent(level), level, maxLevel)
 	case mayIndent && strings.HasPrefix(rest, "[{"):
-		e.out.WriteByte('\n')
-		for s.Next(); e.out.Len() <= e.limit && s.More(); {
+		e.out.writeByte('\n')
+		for s.Next(); !e.out.overflowed() && s.More(); {
 			if strings.HasPrefix(s.Rest, `{"`) {
 				e.writeFields(s, indent(level)+"- ", level+1, maxLevel)
 			} else {
-				e.out.WriteString(indent(level) + "-")
+				e.out.write(indent(level) + "-")
 				e.writeBlock(s, level+1, maxLevel)
 			}
 		}
 	default:
-		e.out.WriteByte(' ')
+		e.out.writeByte(' ')
 		e.writeFlow(s)
-		e.out.WriteByte('\n')
+		e.out.writeByte('\n')
 	}
 }
 
 // writeFields writes the next value, which is a mapping with keys, as a block whose first line has the given margin.
 func (e *yamlEncoder) writeFields(s *yamlfile.JSONScanner, margin string, level, maxLevel int) {
-	for s.Next(); e.out.Len() <= e.limit && s.More(); margin = indent(level) {
+	for s.Next(); !e.out.overflowed() && s.More(); margin = indent(level) {
 		e.writeKey(margin, quote(nextString(s)))
 		e.writeBlock(s, level+1, maxLevel)
 	}
@@ -233,23 +234,23 @@ func (e *yamlEncoder) writeFlow(s *yamlfile.JSONScanner) {
 		text, _ := yamlfile.Unquote(token)
 		token = strconv.Quote(text)
 	}
-	e.out.WriteString(yamlLiteral(token))
+	e.out.write(yamlLiteral(token))
 	kind := strings.IndexByte("[{", token[0])
 	if kind < 0 {
 		return
 	}
 	for separator := ""; s.More(); separator = ", " {
-		e.out.WriteString(separator)
+		e.out.write(separator)
 		if token == "{" {
 			key := strconv.Quote(nextString(s))
 			if len(key) > maxImplicitKeyBytes {
-				e.out.WriteString("? ")
+				e.out.write("? ")
 			}
-			e.out.WriteString(key + ": ")
+			e.out.write(key + ": ")
 		}
 		e.writeFlow(s)
 	}
-	e.out.WriteByte("]}"[kind])
+	e.out.writeByte("]}"[kind])
 }
 
 // quote returns valid UTF-8 as a scalar on one line.
