@@ -187,7 +187,7 @@ func (req *request) computeIfLarge(size int, f func()) {
 	f()
 }
 
-// jsonParseFactor is the most memory that encoding/json needs for each byte of a text.
+// jsonParseFactor estimates the memory that decoding needs for each byte of JSON with many short values.
 const jsonParseFactor = 32
 
 // parseIfLarge is like computeIfLarge for an f that needs up to factor bytes of memory for each of the size bytes.

@@ -24,7 +24,7 @@ func (a *API) postTxn(req *request) error {
 	}
 	var ops []znode.Op
 	var err error
-	req.computeIfLarge(req.bodyBytes, func() { ops, err = req.parseTxn(body.Ops) })
+	req.parseIfLarge(req.bodyBytes, jsonParseFactor, func() { ops, err = req.parseTxn(body.Ops) }) // It decodes the ACLs.
 	if err == nil {
 		err = req.reserveForReads(ops)
 	}

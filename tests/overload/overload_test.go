@@ -80,6 +80,35 @@ func TestOneBuggyClientOnThreeMembers(t *testing.T) {
 	}
 }
 
+// A member that sees many CPUs stays within its memory limit while a fleet writes a large document.
+func TestBurstOfDocumentsOnManyCPUs(t *testing.T) {
+	env := harness.Env{"GOMAXPROCS": "128", "GOMEMLIMIT": strconv.FormatInt(scaledDown.memory/10*9, 10)}
+	member := bin.NewCluster(t, 1, env).Members[0]
+	scaledDown.start(member)
+	peak := watchMemory(t, member.Ready())
+	text := "ports: [" + strings.Repeat("1,", 250_000) + "1]"
+	var applied atomic.Int64
+	var writers sync.WaitGroup
+	for range 24 {
+		writers.Go(func() {
+			request, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, member.URL+"/v1/documents/app", strings.NewReader(text))
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				t.Errorf("writing the document: %v", err)
+				return
+			}
+			defer response.Body.Close()
+			if response.StatusCode == http.StatusOK {
+				applied.Add(1)
+			}
+		})
+	}
+	writers.Wait()
+	if applied.Load() == 0 || peak() > scaledDown.memory {
+		t.Errorf("%d writes succeeded with %d MiB, want at least one within %d MiB", applied.Load(), peak()>>20, scaledDown.memory>>20)
+	}
+}
+
 func tryBug(t *testing.T, b bug, s scale, members int) {
 	if b.largestValues && s.index == scaledDown.index {
 		s.memory *= 2
