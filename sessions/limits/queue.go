@@ -37,7 +37,7 @@ type clientQueue struct {
 	turn    *list.Element
 }
 
-// demand is what a Claim waits for.
+// demand describes the resources that a Claim requests.
 type demand struct {
 	pool       Pool
 	units      int64
