@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"holt/httpapi/wire"
 )
@@ -49,14 +51,20 @@ func (c *Client) Transfer(ctx context.Context, to string) (*wire.Cluster, error)
 	q.idempotent = false
 	q.checkFirst = len(c.endpoints.list()) > 1 // The only attempt must not go to a frozen member if there is another.
 	cl, err := doJSON[wire.Cluster](ctx, c.Keyless(), q)
-	if err != nil {
-		return nil, err
-	}
-	if cl.Leader == "" || to != "" && cl.Leader != to { // Releases before 0.19.0 report success whichever member wins.
+	if isPrematureResult(cl, err, to) {
 		return nil, &Error{Op: q.op(), Problem: wire.Problem{Code: wire.OutcomeUnknown, Title: "Outcome unknown",
-			Detail: "the transfer started an election, but " + cl.Name + " does not report the requested leader"}}
+			Detail: "the transfer has called an election, but the response does not show that the requested member has won"}}
 	}
-	return cl, nil
+	return cl, err
+}
+
+// isPrematureResult reports whether the result of a transfer says nothing about its election. Members before 0.19.0 report
+// success whichever member wins, and a refusal once they stop waiting, which only its text reveals.
+func isPrematureResult(cl *wire.Cluster, err error, to string) bool {
+	if refusal, ok := errors.AsType[*Error](err); ok {
+		return strings.HasSuffix(refusal.Problem.Detail, "although it may still do so")
+	}
+	return err == nil && (cl.Leader == "" || to != "" && cl.Leader != to)
 }
 
 // Upgrade raises the cluster to the newest version that its members support, and returns the resulting cluster. It is

@@ -73,6 +73,9 @@ func TestATransferWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 	for name, inject := range map[string]func(){
 		"a lost response": func() { s.Lose(1) },
 		"no known winner": func() { s.Node.Fail(apitest.Faults{Change: command.ErrUnknown}) },
+		"an older member that has stopped waiting": func() {
+			s.Node.Fail(apitest.Faults{Change: command.Refuse(command.ChangeUnsafe, "it did not start an election in time, although it may still do so")})
+		},
 	} {
 		inject()
 		before := len(s.Requests())
