@@ -2,7 +2,10 @@ package raftfsm
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -151,6 +154,28 @@ func TestATransferAwaitsTheElectionThatAnOlderLeaderHasCalled(t *testing.T) {
 		_, err := parseChangeResponse(fmt.Appendf(nil, `{"Reason":%d,"Detail":%q}`, command.ChangeUnsafe, detail))
 		if got := mayHaveCalledElection(err); got != want {
 			t.Errorf("after the refusal %q, the transfer waits for a winner = %t, want %t", detail, got, want)
+		}
+	}
+}
+
+// A transfer is refused at once if its call for an election cannot have arrived. A connection that has ended may have delivered it.
+func TestATransferAwaitsAnElectionOnlyIfItsCallMayHaveArrived(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	for _, c := range []struct {
+		attempts []error
+		want     bool
+	}{
+		{[]error{refused}, false},
+		{[]error{io.EOF, refused}, true},
+		{[]error{io.EOF, nil}, true},
+	} {
+		sent := 0
+		err := sendElectionCall(func() error {
+			sent++
+			return c.attempts[sent-1]
+		}, func() bool { return true })
+		if got := mayHaveCalledElection(err); got != c.want || sent != len(c.attempts) {
+			t.Errorf("after %d of the attempts %v, the transfer waits for a winner = %t, want %t after all", sent, c.attempts, got, c.want)
 		}
 	}
 }

@@ -179,6 +179,19 @@ func TestATransferWithoutAWinnerHasAnUnknownOutcome(t *testing.T) {
 	})
 }
 
+// The connection that has delivered the call for an election ends after that election. A repeated call would start another one.
+func TestATransferDoesNotRepeatACallWhoseResponseIsLost(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		target := c.Followers()[0]
+		c.BreakAfterElectionCall(c.Leader(), target, heartbeat)
+		err := makeLeader(c, target)
+		time.Sleep(5 * heartbeat)
+		if err != nil || c.ElectionCalls() != 1 {
+			t.Errorf("Transfer() = %v, with %d calls for an election, want success with one", err, c.ElectionCalls())
+		}
+	})
+}
+
 // A target that lacks an entry is not asked to start an election, so the refusal waits for none.
 func TestARefusalBeforeAnElectionWaitsForNoWinner(t *testing.T) {
 	throughEachMember(t, func(t *testing.T, c *raftfsmtest.Cluster, via, target int) {

@@ -116,11 +116,11 @@ func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress
 	return err
 }
 
-// TimeoutNow asks a member to start an election immediately.
+// TimeoutNow asks a member to start an election immediately. A repeat can start another one, so that is left to callElection.
 func (d memberTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	req = new(*req)
 	req.RPCHeader = d.node.withLineage(req.RPCHeader)
-	return skipDeadConns(func() error { return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp) })
+	return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp)
 }
 
 // skipDeadConns repeats a request that failed because its connection was dead. The library does not notice that a

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -127,12 +128,11 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	if !n.gate.closed.CompareAndSwap(false, true) {
 		return errNotReady
 	}
-	called := false
 	if err = n.awaitWholeLog(ctx, r, next.server); err == nil {
 		err = n.callElection(ctx, r, next)
-		called = !declinedElection(err)
 	}
 	n.gate.closed.Store(false)
+	pending := errors.As(err, new(electionPendingError))
 	switch {
 	case err == nil:
 		return nil
@@ -143,16 +143,10 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	default:
 		err = command.Refuse(command.ChangeUnsafe, "%q did not take over: %v", next.Name, err)
 	}
-	if called {
+	if pending {
 		return electionPendingError{err}
 	}
 	return err
-}
-
-// declinedElection reports whether err is a successor's response that it will not start an election. The library passes on
-// only the text of another member's error.
-func declinedElection(err error) bool {
-	return err != nil && (err.Error() == errNoVote.Error() || err.Error() == errUnconfirmedLeader.Error())
 }
 
 // awaitWholeLog waits up to one heartbeat until next has acknowledged every entry of this member, which leads as r. The gate
@@ -191,7 +185,10 @@ func (n *Node) callElection(ctx context.Context, r role, next successor) error {
 	failed := make(chan error, 1)
 	go func() {
 		req := &raft.TimeoutNowRequest{RPCHeader: n.rpcHeader()}
-		if err := n.trans.TimeoutNow(raft.ServerID(next.Name), next.raw, req, new(raft.TimeoutNowResponse)); err != nil {
+		send := func() error {
+			return n.trans.TimeoutNow(raft.ServerID(next.Name), next.raw, req, new(raft.TimeoutNowResponse))
+		}
+		if err := sendElectionCall(send, func() bool { return ctx.Err() == nil && n.role() == r }); err != nil {
 			failed <- err
 			cancel()
 		}
@@ -203,8 +200,36 @@ func (n *Node) callElection(ctx context.Context, r role, next successor) error {
 	case err := <-failed:
 		return err
 	default:
-		return errNoElection
+		return electionPendingError{errNoElection}
 	}
+}
+
+// sendElectionCall calls send, and repeats it on dead connections while the election is still wanted. A connection can also end
+// after it has delivered the call, and a repeat after that election would depose the winner. The error is an
+// electionPendingError if any attempt may have had an effect.
+func sendElectionCall(send func() error, wanted func() bool) error {
+	pending := false
+	err := skipDeadConns(func() error {
+		if pending && !wanted() {
+			return errNoElection
+		}
+		err := send()
+		pending = pending || !rulesOutElection(err)
+		return err
+	})
+	if err != nil && pending {
+		return electionPendingError{err}
+	}
+	return err
+}
+
+// rulesOutElection reports whether err means that a call for an election was not sent, or that the successor has declined it.
+func rulesOutElection(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op == "dial"
+	}
+	// The library passes on only the text of another member's error.
+	return err != nil && (err.Error() == errNoVote.Error() || err.Error() == errUnconfirmedLeader.Error())
 }
 
 // pollHandover reports whether done returns true before ctx is done or the member stops.

@@ -53,7 +53,7 @@ func TestAMemberThatMayNotVoteFollowsOnlyAConfirmedLeader(t *testing.T) {
 			if !errors.Is(a.Error, c.err) {
 				t.Fatalf("the response has the error %v, want %v", a.Error, c.err)
 			}
-			if _, called := c.command.(*raft.TimeoutNowRequest); called && !declinedElection(errors.New(a.Error.Error())) {
+			if _, called := c.command.(*raft.TimeoutNowRequest); called && !rulesOutElection(errors.New(a.Error.Error())) {
 				t.Errorf("the leader expects an election after the response %q, want it to refuse the transfer at once", a.Error)
 			}
 			if _, sent := c.command.(*raft.InstallSnapshotRequest); sent && data.Len() > 0 {

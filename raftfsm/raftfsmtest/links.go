@@ -72,6 +72,7 @@ type direction struct{ from, to string }
 
 // linkFault affects the connections of one direction.
 type linkFault struct {
+	breakAfterCall time.Duration
 	noVoteRequests bool
 	noDials        bool
 	delay          time.Duration
@@ -135,6 +136,12 @@ func (c *Cluster) BlockVoteRequests(from int) {
 	}
 }
 
+// BreakAfterElectionCall makes a connection from one member to another fail some time after it has delivered a call for an
+// election, without the response. It lasts until Heal.
+func (c *Cluster) BreakAfterElectionCall(from, to int, after time.Duration) {
+	c.dialed.faults.Store(c.direction(from, to), linkFault{breakAfterCall: after})
+}
+
 // ElectionCalls returns how often a leader has told its successor to take over.
 func (c *Cluster) ElectionCalls() int { return int(c.dialed.electionCalls.Load()) }
 
@@ -146,14 +153,18 @@ type delayedConn struct{ *dialedConn }
 
 // Write waits for the link's delay and then writes b.
 func (c delayedConn) Write(b []byte) (int, error) {
+	fault := c.set.fault(c.from, c.to)
 	const maxCallBytes = 512 // Larger writes are not worth decoding.
 	if len(b) <= maxCallBytes && isRequest(recordData(b), rpcTimeoutNow) {
 		c.set.electionCalls.Add(1)
 		if c.set.noTransfers.Load() {
 			return len(b), nil
 		}
+		if fault.breakAfterCall > 0 {
+			defer c.Close()
+			defer time.Sleep(fault.breakAfterCall)
+		}
 	}
-	fault := c.set.fault(c.from, c.to)
 	if fault.noVoteRequests && isRequest(recordData(b), rpcRequestVote) {
 		return len(b), nil
 	}

@@ -2068,6 +2068,12 @@ var faults = map[string][]mutation{
 		new:  "case true:",
 		test: "TestATransferNamesAnotherWinner",
 	}, {
+		name: "a call for an election is repeated after that election",
+		pkg:  "raftfsm",
+		old:  "if pending && !wanted() {",
+		new:  "if false {",
+		test: "TestATransferDoesNotRepeatACallWhoseResponseIsLost",
+	}, {
 		name: "a leader accepts a request for a transfer from an earlier term",
 		pkg:  "raftfsm",
 		old:  "ch.Term != 0 && ch.Term != n.raft.CurrentTerm()",
