@@ -129,7 +129,7 @@ linters:
         jwt:
           list-mode: strict
           files: ["**/sessions/login/jwt/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/textfile, holt/raftfsm/certs, holt/sessions/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/textfile, holt/raftfsm/certs, holt/sessions/document/yamlfile, holt/sessions/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]

@@ -16,7 +16,7 @@ type valueCounter struct {
 
 func countValues(text string) int {
 	c := valueCounter{entryColumn: -1}
-	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(lineBreaks, r) }) {
 		indent := len(line) - len(strings.TrimLeft(line, " "))
 		c.inBlock = c.inBlock && (indent > c.entryColumn || indent == len(line))
 		if !c.inBlock {

@@ -75,7 +75,48 @@ func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
 	return parseYAML(versionDirective.ReplaceAllString(text, "$1"))
 }
 
+// Limits of %TAG directives. For each tagged value, the library searches all directives and copies the prefix.
+const (
+	maxTagDirectives  = 32
+	maxTagPrefixBytes = 128
+)
+
+// lineBreaks are the characters at which the library ends a line.
+const lineBreaks = "\n\r\u0085\u2028\u2029"
+
+// tagDirective matches a line that looks like a %TAG directive, and captures its name and its prefix.
+var tagDirective = regexp.MustCompile("(?:^\ufeff?|[" + lineBreaks + `])%(TAG)[ \t]+[!-~]+[ \t]+([!-~]+)`)
+
+// CheckDirectives returns an Error if the %TAG directives in a UTF-8 text would make it too costly to parse as YAML.
+func CheckDirectives(text string) error {
+	if !strings.Contains(text, "%TAG") {
+		return nil
+	}
+	// Such a line can also continue a string. With an unknown name, it is a syntax error only if it is a directive.
+	renamed := []byte(text)
+	line := 0
+	for i, match := range tagDirective.FindAllStringSubmatchIndex(text, -1) {
+		nameOffset := match[2]
+		prefixBytes := match[5] - match[4]
+		if i < maxTagDirectives && prefixBytes <= maxTagPrefixBytes {
+			continue
+		}
+		renamed[nameOffset] = 'X'
+		if line == 0 {
+			line = 1 + strings.Count(text[:nameOffset], "\n")
+		}
+	}
+	if line == 0 || errors.Is(readToEnd(string(renamed)), io.EOF) {
+		return nil
+	}
+	const reason = "a file may have at most %d %%TAG directives, each with a prefix of at most %d bytes"
+	return &Error{line, fmt.Sprintf(reason, maxTagDirectives, maxTagPrefixBytes)}
+}
+
 func parseYAML(text string) (top *yaml.Node, _ error) {
+	if err := CheckDirectives(text); err != nil {
+		return nil, err
+	}
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
@@ -133,9 +174,14 @@ func explainSyntax(text string, err error) error {
 // syntaxError returns the message with which the library stops reading lines.
 func syntaxError(lines []string) string {
 	// The library only reports where a construct began if that is after the first line.
-	for decoder := yaml.NewDecoder(strings.NewReader("\n" + strings.Join(lines, ""))); ; {
+	return readToEnd("\n" + strings.Join(lines, "")).Error()
+}
+
+// readToEnd returns the first syntax error in any document of text, or else io.EOF.
+func readToEnd(text string) error {
+	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		if err := decoder.Decode(new(yaml.Node)); err != nil {
-			return err.Error()
+			return err
 		}
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
+	"holt/sessions/document/yamlfile"
 )
 
 // Limits of the issuers file.
@@ -94,6 +96,9 @@ func resolvePath(dir, path string) string {
 func parseList(text []byte) ([]*yaml.Node, error) {
 	if json.Valid(bytes.TrimPrefix(text, []byte(bom))) { // The YAML parser lacks the escape that some encoders use in URLs.
 		text = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(text)))
+	}
+	if err := yamlfile.CheckDirectives(textfile.FromUTF16(text)); err != nil {
+		return nil, err
 	}
 	var list *yaml.Node
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {

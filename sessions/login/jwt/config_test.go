@@ -36,6 +36,7 @@ func TestInvalidIssuersFilesAreRejectedWithTheReason(t *testing.T) {
 	}
 	for _, c := range []struct{ text, want string }{
 		{"# nothing\n", "write []"},
+		{"%TAG ! " + strings.Repeat("x", 129) + "\n---\n" + exampleFile, "a prefix of at most 128 bytes"},
 		{"issuers: []", "line 1: the file must be a list"},
 		{"- https://sso.example", "line 1: an entry must have"},
 		{exampleFile + "---\n" + exampleFile, "line 8: the file has a second YAML document"},
