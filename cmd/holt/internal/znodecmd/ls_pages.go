@@ -8,7 +8,6 @@ import (
 	"math"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"holt/httpapi/client"
@@ -26,8 +25,8 @@ const (
 	maxChildrenAhead = 4 * client.DefaultPage
 	// pastPageSize is large because the member rebuilds the whole list for each page of a past state.
 	pastPageSize = 50 * client.DefaultPage
-	// patienceDivisor derives pageReader.patience from the client's timeout. Twice the patience must be less than the first
-	// attempt of a read, which has half of the timeout.
+	// patienceDivisor derives pageReader.patience from the client's timeout. The patience must be less than the first
+	// attempt of a read, after which the client would leave the member. It also delays the report of a dead member.
 	patienceDivisor = 5
 	// windowsPerPatience is the number of full windows that the link should carry within the patience.
 	windowsPerPatience = 3
@@ -38,12 +37,12 @@ const (
 //
 // Pages that share a slow link could all time out, although each would arrive in time by itself. The reader therefore
 // requests only as many children at once as the link has carried quickly. If that is still too much, it abandons the
-// requests that the output does not need yet, so that the second attempt for the next page has the link to itself.
+// requests. A page's failure counts only if the page was requested alone, with the client's whole timeout.
 type pageReader struct {
 	client    *client.Client
 	recursive bool
-	patience  time.Duration // how long a request may last before the output needs it
-	window    int           // the number of children in flight at which reading ahead pauses
+	patience  time.Duration // how long a request may share the link
+	window    int           // the number of children that may share the link
 
 	queue            list.List          // the *pageRequest of each known page that has not been returned, in order
 	finished         chan *list.Element // has capacity for all the requests that may be in flight
@@ -58,16 +57,22 @@ type pageRequest struct {
 	query    client.ChildrenQuery
 	children int // the expected number
 
-	started time.Time   // zero until the page is requested
-	needed  atomic.Bool // whether the output is waiting for the page
-	done    bool
+	state pageState
 
 	// The result.
-	page      *client.Page
-	err       error
-	abandoned bool // the request failed or took too long ahead of the output, and must be repeated
-	window    int  // the window that its duration justifies
+	page   *client.Page
+	err    error
+	window int // the window that its duration justifies
 }
+
+type pageState int
+
+const (
+	pageKnown pageState = iota
+	pageInFlight
+	pageAbandoned // It failed while it shared the link, and must be requested alone.
+	pageDone
+)
 
 func (cmd *Ls) newPageReader(c *client.Client) *pageReader {
 	r := &pageReader{client: c, recursive: cmd.Recursive, patience: c.Timeout() / patienceDivisor, window: client.DefaultPage}
@@ -84,78 +89,88 @@ func (cmd *Ls) newPageReader(c *client.Client) *pageReader {
 
 // next returns the next page, which must exist according to the earlier ones. It leaves requests in flight that use ctx.
 func (r *pageReader) next(ctx context.Context) (*client.Page, error) {
-	first := requestIn(r.queue.Front())
-	first.needed.Store(true)
-	for !first.done {
-		if first.started.IsZero() && r.inFlight < cap(r.finished) {
-			r.start(ctx, r.queue.Front())
+	front := r.queue.Front()
+	first := requestIn(front)
+	for first.state != pageDone {
+		pages := r.requestable()
+		if r.inFlight == 0 && len(pages) <= 1 {
+			r.read(ctx, first, first.children)
+			r.complete(front)
+			break
 		}
-		if time.Since(first.started) < r.patience {
-			r.startRequests(ctx)
+		for _, e := range pages {
+			r.start(ctx, e)
 		}
 		r.receive(<-r.finished)
 	}
-	r.queue.Remove(r.queue.Front())
+	r.queue.Remove(front)
 	return first.page, first.err
 }
 
-// startRequests requests the earliest pages that the limits allow.
-func (r *pageReader) startRequests(ctx context.Context) {
-	children := 0
+// requestable returns the earliest pages that may join the requests in flight.
+func (r *pageReader) requestable() (pages []*list.Element) {
+	received := 0
+	load := r.childrenInFlight
 	e := r.queue.Front()
 	for range min(r.queue.Len(), maxPagesAhead) {
 		switch request := requestIn(e); {
-		case r.inFlight == cap(r.finished) || r.childrenInFlight >= r.window || children >= maxChildrenAhead:
-			return
-		case request.done && request.err == nil:
-			children += len(request.page.Children)
-		case request.started.IsZero():
-			r.start(ctx, e)
+		case request.state == pageAbandoned || r.inFlight+len(pages) == cap(r.finished) || received >= maxChildrenAhead:
+			return pages
+		case request.state == pageDone && request.err == nil:
+			received += len(request.page.Children)
+		case request.state == pageKnown:
+			load += request.children
+			if load > r.window {
+				return pages
+			}
+			pages = append(pages, e)
 		}
 		e = e.Next()
 	}
+	return pages
 }
 
+// start requests a page in the background, and gives up after the patience.
 func (r *pageReader) start(ctx context.Context, e *list.Element) {
 	request := requestIn(e)
-	request.started = time.Now()
+	request.state = pageInFlight
 	r.inFlight++
 	r.childrenInFlight += request.children
 	load := min(r.childrenInFlight, r.inFlight*request.children) // Larger pages will have arrived only in part.
 	r.requests.Go(func() {
-		r.read(ctx, request)
-		growth := r.patience.Seconds() / windowsPerPatience / time.Since(request.started).Seconds()
-		request.window = int(math.Ceil(float64(load) * min(growth, maxPageRequests)))
+		ctx, abandon := context.WithCancel(ctx) // With a deadline, the client would blame the member.
+		defer abandon()
+		defer time.AfterFunc(r.patience, abandon).Stop()
+		r.read(ctx, request, load)
 		r.finished <- e
 	})
 }
 
-// read requests a page, and gives up if the output does not need it within the patience.
-func (r *pageReader) read(ctx context.Context, request *pageRequest) {
-	ahead, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer time.AfterFunc(r.patience, func() {
-		if !request.needed.Load() {
-			cancel()
-		}
-	}).Stop()
-	request.page, request.err = r.client.Children(ahead, request.dir, request.query)
-	isFinal := request.err == nil || errors.Is(request.err, client.NoNode) || errors.Is(request.err, client.NoAuth)
-	wasAhead := ahead.Err() != nil || !request.needed.Load()
-	request.abandoned = wasAhead && !isFinal && ctx.Err() == nil
+// read sets the result of a request. load is the number of children that the link carries meanwhile.
+func (r *pageReader) read(ctx context.Context, request *pageRequest, load int) {
+	started := time.Now()
+	request.page, request.err = r.client.Children(ctx, request.dir, request.query)
+	growth := r.patience.Seconds() / windowsPerPatience / time.Since(started).Seconds()
+	request.window = int(math.Ceil(float64(load) * min(growth, maxPageRequests)))
 }
 
-// receive handles a finished request, and queues the pages that its response reveals.
+// receive handles a request that has finished in the background.
 func (r *pageReader) receive(e *list.Element) {
 	r.inFlight--
 	request := requestIn(e)
 	r.childrenInFlight -= request.children
-	if request.abandoned {
-		request.started = time.Time{}
-		r.window = 0
+	if request.err == nil || errors.Is(request.err, client.NoNode) || errors.Is(request.err, client.NoAuth) {
+		r.complete(e)
 		return
 	}
-	request.done = true
+	request.state = pageAbandoned
+	r.window = 0
+}
+
+// complete accepts the result of a request, and queues the pages that it reveals.
+func (r *pageReader) complete(e *list.Element) {
+	request := requestIn(e)
+	request.state = pageDone
 	if request.err != nil {
 		return
 	}

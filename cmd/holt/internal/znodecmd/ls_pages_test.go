@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -161,7 +162,8 @@ func TestRecursiveListingSucceedsOnASlowLink(t *testing.T) {
 	}{
 		{"full pages", client.DefaultPage, 2 * time.Second, time.Second},
 		{"few children with long names", 10, 2 * time.Second, 4 * time.Second},
-		{"pages that need almost a whole attempt", 10, 7 * time.Second, 9 * time.Second},
+		{"pages that need almost a whole attempt", 10, 7 * time.Second, 4 * time.Second},
+		{"almost full pages", client.DefaultPage - 1, 7 * time.Second, time.Second},
 	} {
 		tree := &distantTree{fanOut: []int{parents, tt.children}, perPage: func(string) time.Duration { return tt.perPage }}
 		var out strings.Builder
@@ -172,6 +174,20 @@ func TestRecursiveListingSucceedsOnASlowLink(t *testing.T) {
 		if took, want := time.Duration(roundTrips)*roundTrip, parents*tt.perPage+tt.wasted; took > want {
 			t.Errorf("%s: the listing took %v of virtual time, want at most %v", tt.name, took, want)
 		}
+	}
+}
+
+// Reading ahead leaves a page both of the client's attempts, of which a silent member can take one.
+func TestRecursiveListingGivesAPageAFreshTimeout(t *testing.T) {
+	var requests atomic.Int64
+	tree := &distantTree{fanOut: []int{4, 10}, perPage: func(dir string) time.Duration {
+		if dir == "/t/1" && requests.Add(1) == 2 {
+			return time.Hour
+		}
+		return 6 * time.Second
+	}}
+	if _, err := tree.list(t, "", io.Discard); err != nil {
+		t.Errorf("Run() = %v, want nil", err)
 	}
 }
 
@@ -188,11 +204,12 @@ func TestRecursiveListingReadsAheadAgainAfterAStall(t *testing.T) {
 	}
 }
 
-func TestRecursiveListingReportsAFrozenMemberWithinTheTimeout(t *testing.T) {
+// The listing reads ahead for a fifth of the timeout, and then gives one page the whole timeout.
+func TestRecursiveListingReportsAFrozenMemberInTime(t *testing.T) {
 	tree := &distantTree{fanOut: []int{50, 1}, perPage: func(string) time.Duration { return time.Hour }}
 	roundTrips, err := tree.list(t, "", io.Discard)
-	if took := time.Duration(roundTrips-1) * roundTrip; !errors.Is(err, client.Unreachable) || took > 15*time.Second {
-		t.Errorf("Run() = %v after %v, want unreachable within 15s", err, took)
+	if took := time.Duration(roundTrips-1) * roundTrip; !errors.Is(err, client.Unreachable) || took > 18*time.Second {
+		t.Errorf("Run() = %v after %v, want unreachable within 18s", err, took)
 	}
 }
 
