@@ -164,11 +164,15 @@ func isOutage(err error) bool {
 // The first batches are small, because a member may audit each denial.
 func (r *reader) inBatches(ctx context.Context, n int, request func(ctx context.Context, i int) error) (results []error) {
 	limit := maxConcurrentReads
-	for size := 1; len(results) < n && cmp.Or(results...) == nil; size = min(2*size, limit) {
+	size := 1
+	for len(results) < n && cmp.Or(results...) == nil {
 		size = min(size, n-len(results))
 		batch := r.runBatch(ctx, len(results), size, request)
 		if len(batch) < size {
 			limit = size / 2
+			size = 1
+		} else {
+			size = min(2*size, limit)
 		}
 		results = append(results, batch...)
 	}
@@ -176,21 +180,23 @@ func (r *reader) inBatches(ctx context.Context, n int, request func(ctx context.
 }
 
 // runBatch makes size requests at once. On a slow link they could all time out, although each would succeed by itself, so
-// all but the first are abandoned early. The results end before the first abandoned request.
+// they are abandoned early. The results end before the first abandoned request. A single request has the whole timeout.
 func (r *reader) runBatch(ctx context.Context, first, size int, request func(ctx context.Context, i int) error) []error {
-	ahead, abandon := context.WithCancel(ctx) // With a deadline, the client would blame the member.
+	if size == 1 {
+		return []error{request(ctx, first)}
+	}
+	ctx, abandon := context.WithCancel(ctx) // With a deadline, the client would blame the member.
 	defer abandon()
 	defer time.AfterFunc(r.client.Timeout()/patienceDivisor, abandon).Stop()
 	results := make([]error, size)
 	abandoned := make([]bool, size)
 	var requests sync.WaitGroup
-	for i := 1; i < size; i++ {
+	for i := range size {
 		requests.Go(func() {
-			results[i] = request(ahead, first+i)
-			abandoned[i] = results[i] != nil && ahead.Err() != nil
+			results[i] = request(ctx, first+i)
+			abandoned[i] = results[i] != nil && ctx.Err() != nil
 		})
 	}
-	results[0] = request(ctx, first)
 	requests.Wait()
 	if i := slices.Index(abandoned, true); i >= 0 {
 		return results[:i]

@@ -116,10 +116,12 @@ func TestRenderSendsZnodeAndDocumentReadsConcurrently(t *testing.T) {
 	}
 }
 
-// slowDocuments is a transport on which each document takes five seconds if it has the link to itself.
+// slowDocuments is a transport on which each document takes seven seconds if it has the link to itself. One
+// attempt after the first concurrent batch stalls, as if it had reached a silent member.
 type slowDocuments struct {
 	server http.Handler
 	link   testutil.SlowLink
+	reads  atomic.Int64
 }
 
 func (d *slowDocuments) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -131,7 +133,11 @@ func (d *slowDocuments) RoundTrip(r *http.Request) (*http.Response, error) {
 	response.Request = r
 	response.Header["Etag"] = response.Header["ETag"] //nolint:staticcheck // A real transport canonicalizes the name.
 	if strings.HasPrefix(r.URL.Path, "/v1/documents") {
-		response.Body = d.link.Carry(r.Context(), response.Body, 5*time.Second)
+		duration := 7 * time.Second
+		if d.reads.Add(1) == 4 {
+			duration = time.Hour
+		}
+		response.Body = d.link.Carry(r.Context(), response.Body, duration)
 	}
 	return response, nil
 }
