@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -76,5 +78,37 @@ func TestAReplacedFileKeepsItsAccess(t *testing.T) {
 				t.Error("the attribute user.checksum was copied")
 			}
 		})
+	}
+}
+
+// In a user namespace that does not map the user in an ACL, a file is replaced only if the new one inherits that ACL.
+func TestAnACLWithAnUnmappedUserMustBeInherited(t *testing.T) {
+	if os.Getenv("HOLT_TEST_UNMAPPED") != "" {
+		for name, wantSuccess := range map[string]bool{"inherited": true, "different": false} {
+			if err := Write(name, func(io.Writer) error { return nil }); (err == nil) != wantSuccess {
+				t.Errorf("Write(%q) = %v, want success: %t", name, err, wantSuccess)
+			}
+		}
+		return
+	}
+	t.Chdir(t.TempDir())
+	setACL(t, ".", "default", 4)
+	if err := errors.Join(os.WriteFile("inherited", nil, 0o640), os.WriteFile("different", nil, 0o640)); err != nil {
+		t.Fatal(err)
+	}
+	setACL(t, "different", "access", 6)
+	want := describeAccess(t, "inherited")
+	child := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), "HOLT_TEST_UNMAPPED=1")
+	child.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER}
+	out, err := child.CombinedOutput()
+	if child.Process == nil {
+		t.Skipf("cannot create a user namespace: %v", err)
+	}
+	if err != nil {
+		t.Fatalf("the test failed in the namespace: %v\n%s", err, out)
+	}
+	if got := describeAccess(t, "inherited"); got != want {
+		t.Errorf("the new file has %s, want %s", got, want)
 	}
 }

@@ -5,4 +5,4 @@ package atomicfile
 import "os"
 
 // keepACL does nothing. ACLs are kept only on Linux.
-func keepACL(*os.File, string) error { return nil }
+func keepACL(*os.File, string, os.FileMode) error { return nil }

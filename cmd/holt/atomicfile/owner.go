@@ -23,7 +23,7 @@ func keepAccess(f *os.File, name string, existing fs.FileInfo) error {
 		}
 	}
 	// The ACL comes first. The mode holds the ACL's mask, which would otherwise apply to the file's group for a moment.
-	if err := keepACL(f, name); err != nil {
+	if err := keepACL(f, name, existing.Mode().Perm()); err != nil {
 		return err
 	}
 	return f.Chmod(existing.Mode().Perm())
