@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
@@ -93,6 +94,7 @@ func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 	if err != nil {
 		return nil, err
 	}
+	copyAccess(from.Path(), path)
 	to.NoSync = true // One sync at the end is enough, because the copy is not used until it is complete.
 	err = bbolt.Compact(to, from, shrinkStep)
 	if err == nil {
@@ -102,6 +104,19 @@ func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 		return nil, err
 	}
 	return openBoltStore(path)
+}
+
+// copyAccess gives a file the group and the mode of another, as far as the file system allows. The operator may have
+// widened the log's mode, which also limits that of the snapshots.
+func copyAccess(from, to string) {
+	info, err := os.Stat(from)
+	if err != nil {
+		return
+	}
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+		_ = os.Chown(to, -1, int(stat.Gid))
+	}
+	_ = os.Chmod(to, info.Mode().Perm())
 }
 
 // removeIfExists removes the file at path if it exists.

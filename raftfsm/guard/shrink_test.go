@@ -62,16 +62,22 @@ func sizeOf(t *testing.T, dir string) int64 {
 	return size
 }
 
-// Shrink reduces a compacted raft.db to at most 5% of its size. The store keeps its contents and its lock, accepts
-// appends, and can be reopened.
+// Shrink reduces a compacted raft.db to at most 5% of its size. The store keeps its contents, its mode and its lock,
+// accepts appends, and can be reopened.
 func TestShrinkReleasesTheSpaceOfDeletedEntries(t *testing.T) {
 	tier.Slow(t)
 	store, dir := compactedStore(t, osFiles{})
 	defer store.Close()
 	before := sizeOf(t, dir)
+	noError(t, os.Chmod(filepath.Join(dir, BoltFile), 0o660))
 	g := guardStores(t, Config{Raw: store})
 	if err := g.Shrink(); err != nil {
 		t.Fatalf("Shrink() = %v, want nil", err)
+	}
+	info, err := os.Stat(filepath.Join(dir, BoltFile))
+	noError(t, err)
+	if info.Mode() != 0o660 {
+		t.Errorf("after Shrink(), the mode is %o, want 660", info.Mode())
 	}
 	used, err := highWaterBytes(filepath.Join(dir, BoltFile))
 	noError(t, err)
