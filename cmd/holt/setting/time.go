@@ -52,7 +52,8 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		onlyAbbreviated := strings.Contains(layout, "MST") && !strings.Contains(layout, "-0700")
 		unknownZone := onlyAbbreviated && t.Location() != now.Location() && zone != "UTC" && zone != "GMT"
 		noZone := !strings.Contains(layout, "MST") && !strings.Contains(layout, "07")
-		if err := CheckZone(now.Location()); err != nil && (noZone || unknownZone) {
+		ambiguousZone := onlyAbbreviated && layout != time.RFC1123 && isRedefined(zone) // HTTP dates ignore TZ.
+		if err := CheckZone(now.Location()); err != nil && (noZone || unknownZone || ambiguousZone) {
 			return time.Time{}, fmt.Errorf("depends on this host's time zone, but %w; "+
 				"write its offset, as in 2026-01-31T12:00:00+01:00, or set TZ to a name such as Europe/Berlin", err)
 		}
@@ -91,7 +92,15 @@ var (
 	utcName = regexp.MustCompile(`(?i)(^|/)(UTC|UCT|GMT([+-]?0)?|Greenwich|Universal|Zulu|Z)$`)
 	// utcRule matches a POSIX rule that has an offset of zero and no daylight saving time.
 	utcRule = regexp.MustCompile(`^([A-Za-z]+|<[^>]+>)[+-]?0+(:0+){0,2}$`)
+	// offsetRule matches a POSIX rule whose standard time has an offset other than zero, and captures its abbreviation.
+	offsetRule = regexp.MustCompile(`^:?<?([A-Za-z]+)>?[+-]?[0:]*[1-9]`)
 )
+
+// isRedefined reports whether TZ gives an abbreviation an offset. With TZ=UTC+5, date labels the local time as UTC.
+func isRedefined(abbreviation string) bool {
+	match := offsetRule.FindStringSubmatch(os.Getenv("TZ"))
+	return match != nil && match[1] == abbreviation
+}
 
 // meansUTC reports whether UTC is the right zone for a value of TZ that cannot be loaded. A host without /etc/localtime
 // is in UTC.
