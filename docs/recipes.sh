@@ -636,6 +636,7 @@ holt_exchange() {
 holt_print_response() (
 	holt_curl=$1
 	shift
+	[ -n "${RES_OPTIONS-}" ] || unset RES_OPTIONS # See holt_resolver_options.
 	set -- -sS --path-as-is -H "Idempotency-Key: ${key:?}" "$@"
 	holt_format='|%{time_namelookup}|%{size_download}|%{http_code}'
 

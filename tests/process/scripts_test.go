@@ -270,6 +270,7 @@ func TestScriptsNeverGiveCurlEmptyResolverOptions(t *testing.T) {
 			unset RES_OPTIONS
 			for round in unset empty; do
 				request /znodes/
+				request `+m.URL+`/v1/znodes/
 				holt_open_stream /watch
 				holt_close_stream
 				export RES_OPTIONS=
