@@ -207,7 +207,7 @@ interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; 
 /** The effect of an import on one znode. "conflict" means that a different znode exists and is kept. */
 type ImportOutcome = "new" | "changed" | "same" | "conflict" | "skipped"
 interface ImportPreview {
-  path: string; kind: ImportOutcome; why: string; old?: Value; next?: Value; acl?: "missing" | "replaced"
+  path: string; kind: ImportOutcome; why: string; old?: Value; next?: TreeLine; acl?: "missing" | "replaced"
   /** The current ACL and that in the file, if they differ. */
   acls?: { old?: Acl; next?: Acl }
 }

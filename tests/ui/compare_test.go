@@ -247,6 +247,6 @@ func TestThePlanOfACopyShowsTheChangedEntriesOfAnACL(t *testing.T) {
 	s.grantReadTo("/test/secret", "127.0.0.12")
 	p := chromium.Open(t, s.URL+"/ui/#/compare?a=/test&b=/live", Options{})
 	p.Click("button", "Copy all to B…")
-	p.Within("dialog", "Copy all listed differences to B").See("+ Address 127.0.0.12 r", "1 unchanged")
+	p.Within("dialog", "Copy all listed differences to B").See("+ Address 127.0.0.12 r", "1 unchanged", "ACL: Everyone cdrwa")
 	checkAppearance(p, "a copy of an ACL")
 }

@@ -328,6 +328,32 @@ func TestAPlanShowsEveryChangedEntryOfAnACL(t *testing.T) {
 	}
 }
 
+// The last listed row of a long plan shows its ACL without a click, and the plan counts the ACLs that it omits.
+func TestALongPlanShowsOrCountsEveryACL(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	const admin = `{"scheme":"ip","id":"127.0.0.1","perms":"cdrwa"}`
+	for _, test := range []struct{ root, undone, want string }{
+		{"/deleted", `"op":"delete"`, "ACL: Group team199 r"},
+		{"/closed", `"op":"set_acl","acl":[` + admin + `]`, "+ Group team199 r"},
+	} {
+		var creates, changes []string
+		for i := range 202 {
+			path := fmt.Sprintf("%s/key%03d", test.root, i)
+			team := fmt.Sprintf(`{"scheme":"group","id":"team%d","perms":"r"}`, i)
+			creates = append(creates, fmt.Sprintf(`{"op":"create","path":%q,"acl":[%s,%s]}`, path, team, admin))
+			changes = append(changes, fmt.Sprintf(`{%s,"path":%q}`, test.undone, path))
+		}
+		s.put(test.root+"/kept", "") // With a child, the history includes descendants.
+		s.send("POST", "/v1/txn", `{"ops":[`+strings.Join(creates, ",")+`]}`)
+		s.send("POST", "/v1/txn", `{"ops":[`+strings.Join(changes, ",")+`]}`)
+		p := s.open(test.root+"?tab=history", Options{})
+		p.See("Undo this change…")
+		Eval[bool](p, `document.querySelector("[aria-label^='Undo this change']").click(), true`)
+		p.Within("dialog", "Undo a transaction").See(test.want, "and 2 more, including 2 new or changed ACLs")
+	}
+}
+
 // misplacedCharacters lists the values in the history that have a character outside its row, or at another position
 // than in the same string rendered as plain text.
 const misplacedCharacters = `[...document.querySelectorAll(".read-values :is(del, ins) > bdi")].filter((value) => {

@@ -47,6 +47,9 @@ export function aclChange(old, next) {
     unchanged > 0 && h("small", null, `${count(unchanged)} unchanged`))
 }
 
+/** Shows the whole ACL of a znode that a plan creates, if it is known. @param {Acl} [acl] */
+export const createdAcl = (acl) => acl && h("small", { class: "acl-change" }, " ACL: ", aclSummary(everyoneFirst(acl)))
+
 /** Shows excerpts of the changed entries, for a row of the history, which has only one line.
  * @param {Acl} [old] @param {Acl} [next] */
 export function aclChangeLine(old, next) {

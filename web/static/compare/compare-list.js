@@ -9,7 +9,7 @@ import { filterBar, searchInput } from "../widgets/layout.js"
 import { visible, visiblePath } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { count, plural } from "../widgets/format.js"
-import { aclChange } from "../access/acl-change.js"
+import { aclChange, createdAcl } from "../access/acl-change.js"
 import { listedChanges, planList, planRow, valueChange, valueReader } from "../tree/actions/value-change.js"
 import { absolutePath } from "./tree-diff.js"
 
@@ -127,13 +127,16 @@ export function differenceList(app, c, onChange, compareAgain) {
         valueChange(old, next),
         others.length > 0 && h("small", null, ` differs in: ${others.join(", ")}`),
         d.what.includes("acl") && aclChange(old?.acl, next?.acl),
+        !old && createdAcl(next?.acl),
       ]
     }
-    const rows = listedChanges(differences, (d) => d.what.includes("acl")).map((d, i) => {
+    const { shown, rest } = listedChanges(differences, (d) => d.what.includes("acl"), (d) => !d[to])
+    const rows = shown.map((d, i) => {
       const [action, label] = !d[to] ? ["add", "Add"] : d[other(to)] ? ["change", "Change"] : ["remove", "Remove"]
-      return planRow(action, label, absolutePath(c.sides[to].root, d.at), later(() => readValues(d), i))
+      const setsAcl = !d[to] || d.what.includes("acl")
+      return planRow(action, label, absolutePath(c.sides[to].root, d.at), later(() => readValues(d), i, setsAcl))
     })
-    return planList(rows, differences.length > rows.length && h("li", null, `and ${count(differences.length - rows.length)} more`))
+    return planList(rows, rest)
   }
 
   /** Copies all listed differences after showing a summary for confirmation. @param {SideName} to */

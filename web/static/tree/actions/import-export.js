@@ -1,6 +1,6 @@
 // Exports subtrees to files, and imports files after showing a preview.
 
-import { aclChange } from "../../access/acl-change.js"
+import { aclChange, createdAcl } from "../../access/acl-change.js"
 import { Withheld } from "../../connection/acl.js"
 import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "../../widgets/helpers.js"
 import { curl } from "../../connection/curl.js"
@@ -272,13 +272,14 @@ export function importDialog(app, path) {
 }
 
 /** @param {ImportPreview} row */
-const previewRow = ({ path, old, next, why, acls }) => h("li", null,
+const previewRow = ({ path, kind, old, next, why, acls }) => h("li", null,
   h("div", { class: "values" },
     pathText(path),
     " ",
     valueChange(old, next),
     " ",
     why && h("small", null, why),
+    kind === "new" && createdAcl(next?.acl),
     acls && aclChange(acls.old, acls.next)))
 
 /** Shows the preview, grouped by outcome and paginated. @param {ImportPreview[]} rows */

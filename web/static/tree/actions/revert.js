@@ -1,7 +1,7 @@
 // The dialogs that revert a znode or a subtree to an earlier state, restore a deleted one, or undo one transaction. They
 // preview the server's dry run, and write nothing if one of the previewed znodes has changed since.
 
-import { aclChange } from "../../access/acl-change.js"
+import { aclChange, createdAcl } from "../../access/acl-change.js"
 import { curl } from "../../connection/curl.js"
 import { parent } from "../../connection/path.js"
 import { openDialog } from "../../widgets/dialog.js"
@@ -11,15 +11,16 @@ import { button, checkbox, checkWritable, curlBox, pathList, pathText, progress,
 import { versionAt, versionDiff, versionInFull, versionReader, versionsAround } from "../znode/history-diff.js"
 import { asProblem, errorMessage, Problem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
-import {
-  LISTED_CHANGES, listedChanges, planList, planRow, READ_CHANGES, valueChange, valueReader,
-} from "./value-change.js"
+import { listedChanges, planList, planRow, READ_CHANGES, valueChange, valueReader } from "./value-change.js"
 
 const REVERT_TIMEOUT = 120000 // ms; a large revert takes many transactions
 
 const NOTHING_TO_CHANGE = "There is nothing to change, because the current state is the same."
 
 const verbs = { create: "Create", set: "Set the data of", set_acl: "Set the ACL of", delete: "Delete" }
+
+/** @param {string} op */
+const setsAcl = (op) => op === "set_acl" || op === "create"
 
 /** @param {RevertPlan} plan */
 const summary = ({ created, updated, deleted }) => `${plural(created, "znode")} created, ${count(updated)} updated, ${count(deleted)} deleted`
@@ -29,7 +30,9 @@ function describePlan(app, plan, to, recursive = true) {
   const { changes, transactions, deleted } = plan
   const later = valueReader()
   const parents = new Set(changes.map((c) => parent(c.path)))
-  const limit = 2 * Math.min(changes.length, READ_CHANGES) // leaves room for the changes of other znodes
+  const { shown, rest } = listedChanges(changes, (c) => c.op === "set_acl", (c) => c.op === "create")
+  const rowsRead = shown.filter((c, i) => i < READ_CHANGES || setsAcl(c.op)).length
+  const limit = 2 * rowsRead // leaves room for the changes of other znodes
   const [present, past] = [plan.zxid, to].map((zxid) => {
     const read = versionReader(app, plan.path, () => ({ before: zxid + 1, limit, recursive }))
     return (/** @type {string} */ path) => read(path, zxid)
@@ -39,18 +42,19 @@ function describePlan(app, plan, to, recursive = true) {
     async function values() {
       const [old, next] = await versionsAround(op, (state) => state(path), present, past)
       if (op === "set_acl") return aclChange(old?.acl, next?.acl)
-      return valueChange(old, next, parents.has(path), (brief) => versionInFull(app, brief))
+      return [
+        valueChange(old, next, parents.has(path), (brief) => versionInFull(app, brief)),
+        op === "create" && createdAcl(next?.acl),
+      ]
     }
-    return planRow(op, verbs[op], path, later(values, i))
+    return planRow(op, verbs[op], path, later(values, i, setsAcl(op)))
   }
   if (!changes.length) return h("p", { class: "notice" }, NOTHING_TO_CHANGE)
   return [
     h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
       transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
     deleted > 0 && h("p", { class: "notice" }, `${plural(deleted, "znode")} that did not exist then will be deleted.`),
-    planList(
-      listedChanges(changes, (c) => c.op === "set_acl").map(row),
-      changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
+    planList(shown.map(row), rest),
   ]
 }
 

@@ -8,11 +8,11 @@ import { readLimiter } from "../../connection/reads.js"
 import { typeOf } from "../../connection/types.js"
 import { excerpt } from "../../widgets/data/excerpt.js"
 import { fill, h } from "../../widgets/dom.js"
-import { size } from "../../widgets/format.js"
+import { count, plural, size } from "../../widgets/format.js"
 import { button, pathText } from "../../widgets/helpers.js"
 
 export const LISTED_CHANGES = 200 // rows of a plan
-export const READ_CHANGES = 50 // rows of a plan whose values are read without a click
+export const READ_CHANGES = 50 // rows of a plan whose values are read without a click, even if they set no ACL
 const SHOWN_LENGTH = 120 // characters of a value that are shown without a click
 
 /** The function that renders each excerpt at a given length. @type {WeakMap<Element, (length: number) => void>} */
@@ -113,7 +113,7 @@ export function valueReader() {
   const limit = readLimiter()
   const resizes = new ResizeObserver((entries) => fitExcerpts(entries.map((entry) => entry.target)))
   /** @param {() => Promise<any>} read @param {number} [row] the position in a plan */
-  return (read, row = 0) => {
+  return (read, row = 0, setsAcl = false) => {
     const element = h("div", { class: "read-values" })
     function enqueue() {
       fill(element, h("small", null, "Loading…"))
@@ -124,16 +124,26 @@ export function valueReader() {
         resizes.observe(element) // In a plan, the element has no box, and its values wrap instead.
       }))
     }
-    if (row < READ_CHANGES) enqueue()
+    if (row < READ_CHANGES || setsAcl) enqueue()
     else fill(element, button("Show the values", enqueue))
     return element
   }
 }
 
-/** Returns the changes that a plan lists. Those of ACLs come first, so that a long plan does not bury or omit them.
- * @template C @param {C[]} changes @param {(change: C) => boolean} changesAcl */
-export const listedChanges = (changes, changesAcl) =>
-  [...changes.filter(changesAcl), ...changes.filter((change) => !changesAcl(change))].slice(0, LISTED_CHANGES)
+/** Returns the changes that a plan lists, and a row that counts the others. Changes of ACLs come first, so that a long
+ * plan does not bury them.
+ * @template C @param {C[]} changes @param {(change: C) => boolean} changesAcl @param {(change: C) => boolean} creates */
+export function listedChanges(changes, changesAcl, creates) {
+  const ordered = [...changes.filter(changesAcl), ...changes.filter((change) => !changesAcl(change))]
+  const omitted = ordered.slice(LISTED_CHANGES)
+  const acls = omitted.filter((change) => changesAcl(change) || creates(change)).length
+  return {
+    shown: ordered.slice(0, LISTED_CHANGES),
+    rest: omitted.length > 0 && h("li", null,
+      `and ${count(omitted.length)} more`,
+      acls > 0 && `, including ${plural(acls, "new or changed ACL")}`),
+  }
+}
 
 /** Creates a row of a plan. @param {string} action its class @param {string} label @param {string} path @param {any} values */
 export const planRow = (action, label, path, values) => h("li", null,
