@@ -8,6 +8,7 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
 
 	"holt/raftfsm/filename"
 )
@@ -106,17 +107,20 @@ func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 	return openBoltStore(path)
 }
 
-// copyAccess gives a file the group and the mode of another, as far as the file system allows. The operator may have
+// copyAccess gives a private file the group and the mode of another, unless that would admit other users. The operator may have
 // widened the log's mode, which also limits that of the snapshots.
 func copyAccess(from, to string) {
 	info, err := os.Stat(from)
 	if err != nil {
 		return
 	}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		_ = os.Chown(to, -1, int(stat.Gid))
+	// With a POSIX ACL, the group's bits are a mask, and can exceed what the file's group may do.
+	if size, err := unix.Getxattr(from, "system.posix_acl_access", nil); err == nil && size > 0 {
+		return
 	}
-	_ = os.Chmod(to, info.Mode().Perm())
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok && os.Chown(to, -1, int(stat.Gid)) == nil {
+		_ = os.Chmod(to, info.Mode().Perm())
+	}
 }
 
 // removeIfExists removes the file at path if it exists.
