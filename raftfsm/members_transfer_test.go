@@ -192,6 +192,22 @@ func TestATransferDoesNotRepeatACallWhoseResponseIsLost(t *testing.T) {
 	})
 }
 
+// A connection that ends right after the call looks like a dead one, so the leader repeats the call on a new connection. By the
+// time that it arrives, the target has won.
+func TestATransferTakesOneElectionIfItsCallArrivesTwice(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, target := c.Leader(), c.Followers()[0]
+		term := raftfsm.TermOf(c.Node(leader))
+		c.SetNetwork(raftfsmtest.Network{DistantRoundTrip: 20 * time.Millisecond, Distant: leader})
+		c.BreakAfterElectionCall(leader, target, 11*time.Millisecond)
+		err := makeLeader(c, target)
+		time.Sleep(2 * heartbeat)
+		if elections := raftfsm.TermOf(c.Node(target)) - term; err != nil || elections != 1 || c.ElectionCalls() < 2 {
+			t.Errorf("Transfer() = %v, with %d elections after %d calls, want success with one after several", err, elections, c.ElectionCalls())
+		}
+	})
+}
+
 // A target that lacks an entry is not asked to start an election, so the refusal waits for none.
 func TestARefusalBeforeAnElectionWaitsForNoWinner(t *testing.T) {
 	throughEachMember(t, func(t *testing.T, c *raftfsmtest.Cluster, via, target int) {

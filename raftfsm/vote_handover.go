@@ -205,7 +205,7 @@ func (n *Node) callElection(ctx context.Context, r role, next successor) error {
 }
 
 // sendElectionCall calls send, and repeats it on dead connections while the election is still wanted. A connection can also end
-// after it has delivered the call, and a repeat after that election would depose the winner. The error is an
+// after it has delivered the call, and releases before 0.19.0 obey a repeat even after that election. The error is an
 // electionPendingError if any attempt may have had an effect.
 func sendElectionCall(send func() error, wanted func() bool) error {
 	pending := false
@@ -230,6 +230,20 @@ func rulesOutElection(err error) bool {
 	}
 	// The library passes on only the text of another member's error.
 	return err != nil && (err.Error() == errNoVote.Error() || err.Error() == errUnconfirmedLeader.Error())
+}
+
+// refuseLateCall rejects rpc if it is a call for an election from a leader that has been replaced, and reports whether it did.
+// The call has no term, so the library would obey a delayed or repeated one, even if this member has just won.
+func (n *Node) refuseLateCall(rpc raft.RPC) bool {
+	call, ok := rpc.Command.(*raft.TimeoutNowRequest)
+	if !ok {
+		return false
+	}
+	if leader := n.role().leader; leader == "" || leader == string(call.ID) {
+		return false
+	}
+	rpc.Respond(nil, errors.New("another member has become the leader"))
+	return true
 }
 
 // pollHandover reports whether done returns true before ctx is done or the member stops.

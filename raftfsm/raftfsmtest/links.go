@@ -161,8 +161,9 @@ func (c delayedConn) Write(b []byte) (int, error) {
 			return len(b), nil
 		}
 		if fault.breakAfterCall > 0 {
-			defer c.Close()
-			defer time.Sleep(fault.breakAfterCall)
+			n, _ := c.dialedConn.Write(b)
+			time.Sleep(fault.breakAfterCall)
+			return n, net.ErrClosed
 		}
 	}
 	if fault.noVoteRequests && isRequest(recordData(b), rpcRequestVote) {

@@ -2074,6 +2074,12 @@ var faults = map[string][]mutation{
 		new:  "if false {",
 		test: "TestATransferDoesNotRepeatACallWhoseResponseIsLost",
 	}, {
+		name: "a member obeys a former leader's call for an election",
+		pkg:  "raftfsm",
+		old:  " || n.refuseLateCall(rpc)",
+		new:  "",
+		test: "TestATransferTakesOneElectionIfItsCallArrivesTwice",
+	}, {
 		name: "a leader accepts a request for a transfer from an earlier term",
 		pkg:  "raftfsm",
 		old:  "ch.Term != 0 && ch.Term != n.raft.CurrentTerm()",
