@@ -33,6 +33,12 @@ func TestACredentialIsClassifiedByItsForm(t *testing.T) {
 		{plain, "ann:" + jwt, presented{user: "ann", password: jwt}},
 		{withIssuers, "sso:ann:" + jwt, presented{token: jwt}},
 		{withIssuers, token + ":" + jwt, presented{token: jwt}},
+		{plain, "ann:" + token[5:], presented{user: "ann", password: token[5:]}},
+		{plain, "ann:holt_123", presented{user: "ann", password: "holt_123"}},
+		{plain, "ann:" + token[:52] + "z", presented{user: "ann", password: token[:52] + "z"}},
+		{withIssuers, "ann:e30.pw", presented{user: "ann", password: "e30.pw"}},
+		{withIssuers, "ann:" + jwt + ":x", presented{token: jwt + ":x"}},
+		{withIssuers, jwtHeader + ":", presented{token: jwtHeader}},
 		{withIssuers, ":" + token, presented{token: token}},
 	} {
 		user, password, _ := strings.Cut(c.field, ":")

@@ -3,6 +3,7 @@ package login
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,12 +37,15 @@ func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
 		stale := must(SignMemberProof(member))
 		time.Sleep(maxProofSkew + time.Second)
 		for name, proof := range map[string]string{
-			"a stale proof":          stale,
-			"a client's certificate": must(SignMemberProof(issue(ca.IssueClient))),
-			"another CA":             must(SignMemberProof(issue(otherCA.IssueMember))),
-			"another key":            must(SignMemberProof(&tls.Certificate{Certificate: member.Certificate, PrivateKey: issue(ca.IssueMember).PrivateKey})),
-			"no chain":               "e30=",
-			"invalid base64":         "?",
+			"a stale proof":                 stale,
+			"a client's certificate":        must(SignMemberProof(issue(ca.IssueClient))),
+			"another CA":                    must(SignMemberProof(issue(otherCA.IssueMember))),
+			"another key":                   must(SignMemberProof(&tls.Certificate{Certificate: member.Certificate, PrivateKey: issue(ca.IssueMember).PrivateKey})),
+			"a malformed certificate":       must(SignMemberProof(&tls.Certificate{Certificate: [][]byte{{1}}, PrivateKey: member.PrivateKey})),
+			"too long a chain":              must(SignMemberProof(&tls.Certificate{Certificate: slices.Repeat(member.Certificate, maxProofChain+1), PrivateKey: member.PrivateKey})),
+			"a fresh proof without a chain": must(SignMemberProof(&tls.Certificate{PrivateKey: member.PrivateKey})),
+			"no chain":                      "e30=",
+			"invalid base64":                "?",
 		} {
 			var id Identity
 			if err := a.MemberProof(&id, proof); err == nil || id.Verified() {

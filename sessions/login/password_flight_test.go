@@ -108,3 +108,51 @@ func TestASharedHashKeepsTheRateLimitsOfEachAddress(t *testing.T) {
 		})
 	}
 }
+
+// New passwords share the queue of the logins. Neither a refused nor a canceled request keeps a place in it.
+func TestHashingRecoversFromAnOverload(t *testing.T) {
+	withMember(t, func(m *testMember) {
+		m.passwords = checkerWithOneSlot()
+		hasher := &slowHasher{}
+		for round := range 2 {
+			var wg sync.WaitGroup
+			for n := range MaxPasswordChecks {
+				wg.Go(func() {
+					if got := m.passwords.check(m.t.Context(), source{fmt.Sprint(round, n), "a"}, "p", "p", hasher.matches); got != accepted {
+						m.t.Errorf("round %d: check() within the limit = %v, want accepted", round, got)
+					}
+				})
+			}
+			synctest.Wait()
+			if _, err := m.HashPassword(m.t.Context(), "p"); err == nil || IsFailure(err) {
+				m.t.Errorf("HashPassword() with a full queue = %v, want an error that does not blame the client", err)
+			}
+			time.Sleep(2 * time.Second)
+			ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)
+			_, err := m.HashPassword(ctx, "p")
+			cancel()
+			m.want("HashPassword() that timed out", err, "throttled")
+			wg.Wait()
+		}
+	})
+}
+
+// An open connection does not keep its old password by sharing the comparison of a login that is then rate-limited.
+func TestARateLimitedLoginDoesNotConfirmAnOldPassword(t *testing.T) {
+	withMember(t, func(m *testMember) {
+		m.passwords = checkerWithOneSlot()
+		id := m.identity("fay:pw")
+		m.users["fay"] = "new"
+		wrong := func(string, string) bool {
+			time.Sleep(time.Millisecond)
+			return false
+		}
+		for n := range MaxFailedLogins {
+			go m.passwords.check(m.t.Context(), source{"fay", "guesser"}, fmt.Sprint(n), "new", wrong)
+		}
+		synctest.Wait()
+		go m.passwords.check(m.t.Context(), source{"fay", "guesser"}, "pw", "new", wrong)
+		synctest.Wait()
+		m.want("the open connection", m.Check(id), "throttled")
+	})
+}

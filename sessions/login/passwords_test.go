@@ -135,3 +135,20 @@ func TestARepeatedWrongPasswordIsHashedOnce(t *testing.T) {
 	}
 	d.login("10.0.0.1", "ann", "old", "old", accepted) // The stored password has changed back.
 }
+
+func TestARemovedUserCannotLogInFromItsUsualAddress(t *testing.T) {
+	withMember(t, func(m *testMember) {
+		m.wantLogin("fay:pw", "accepted")
+		delete(m.users, "fay")
+		m.wantLogin("fay:anything", "failed")
+	})
+}
+
+// A program that repeats a stale password learns that it is wrong, even while its address is rate-limited.
+func TestAStalePasswordFailsDespiteTheRateLimit(t *testing.T) {
+	withMember(t, func(m *testMember) {
+		for n := range 2 * MaxFailedLogins {
+			m.wantLogin(fmt.Sprint("fay:", n%MaxFailedLogins), "failed")
+		}
+	})
+}

@@ -54,6 +54,10 @@ func TestInvalidIssuersFilesAreRejectedWithTheReason(t *testing.T) {
 		{edit("holt", "holt\u200b"), `"holt\u200b" has surrounding spaces or invisible characters`},
 		{edit("https://sso.example", ""), "issuer is required"},
 		{edit("https://sso.example", "kubernetes/serviceaccount"), "without the field keys"},
+		{edit("sso:", strings.Repeat("p", MaxPrefixBytes)+":"), "at most 64 bytes"},
+		{strings.Repeat(exampleFile, MaxIssuers+1), "the limit is 256"},
+		{edit("sso:", "a:b:") + `- {issuer: "https://other.example", audiences: [holt], prefix: "a:"}`, "overlap"},
+		{edit("https://sso.example", "ftp://localhost"), "must use https"},
 		{edit("https:", "http:"), "must use https"},
 		{edit("ca: ca.pem", "keys: http://sso.example/keys"), "must use https"},
 		{edit("ca: ca.pem", "keys: https://a:b@sso.example/keys"), "must not contain a user"},
@@ -118,4 +122,11 @@ func FuzzParseKeys(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAnIssuerMayUseHTTPOnLocalhostAndTheLongestPrefix(t *testing.T) {
+	text := strings.NewReplacer("https://sso.example", "http://localhost", "sso:", strings.Repeat("p", MaxPrefixBytes-1)+":").Replace(exampleFile)
+	if _, err := parseIssuers([]byte(text), "."); err != nil {
+		t.Errorf("parseIssuers(%q) = %v, want nil", text, err)
+	}
 }

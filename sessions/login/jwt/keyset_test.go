@@ -166,3 +166,61 @@ func TestTheLoginsThatWaitForKeysAreLimited(t *testing.T) {
 		wg.Wait()
 	})
 }
+
+// A key that is replaced under the same ID is revoked, and a key that gets another ID works under that one. A response that is
+// not a key set revokes nothing.
+func TestAKeyIsIdentifiedByItsIDAndItsValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		key := jwttest.NewKey("k")
+		issuer := &remoteIssuer{}
+		issuer.publish(key)
+		m := issuer.newMember(t)
+		id := m.accept(key.Sign("ann", nil))
+		issuer.keys.Store(new([]byte(`{"error":"try again"}`)))
+		time.Sleep(jwt.KeyRefreshInterval + time.Second)
+		m.wantRecheck(id, false)
+
+		key = jwttest.NewKey("k")
+		issuer.publish(key)
+		time.Sleep(jwt.KeyRefreshInterval + time.Second)
+		m.wantRecheck(id, true)
+
+		key.ID = "renamed"
+		issuer.publish(key)
+		begin := time.Now()
+		m.accept(key.Sign("ann", nil))
+		if took := time.Since(begin); took >= jwt.KeyFetchWait {
+			t.Errorf("the login waited for %v, want only the time of one fetch", took)
+		}
+	})
+}
+
+// The ID and the algorithm of a published key are optional, and so is the claim iat.
+func TestKeysWithoutOptionalFieldsWorkWhileTheIssuerIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		key := jwttest.NewKey("k")
+		issuer := &remoteIssuer{}
+		issuer.publish(jwttest.Key{Private: key.Private})
+		m := issuer.newMember(t)
+		time.Sleep(time.Second)
+		issuer.keys.Store(nil)
+		m.acceptAtOnce(key.Sign("ann", nil))
+		if _, err := m.logIn(jwttest.NewKey("new").Sign("ann", claims{"iat": nil})); err == nil || !err.Transient {
+			t.Errorf("Token() with an unknown key = %#v, want a transient error", err)
+		}
+	})
+}
+
+// A fetch that began before a login may have missed its key, so it is no reason to reject the JWT for good.
+func TestAnEarlierFetchDoesNotRuleOutANewKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		issuer := &remoteIssuer{}
+		issuer.publish(jwttest.NewKey("old"))
+		m := issuer.newMember(t)
+		time.Sleep(time.Millisecond)
+		issuer.keys.Store(nil)
+		if _, err := m.logIn(jwttest.NewKey("new").Sign("ann", nil)); err == nil || !err.Transient {
+			t.Errorf("Token() = %#v, want a transient error", err)
+		}
+	})
+}

@@ -180,3 +180,54 @@ func TestKeysComeOnlyFromTrustedURLs(t *testing.T) {
 		})
 	}
 }
+
+// Any change to an issuer's entry ends its logins, and the keys that the new entry names are kept up to date.
+func TestEveryFieldOfAnIssuerIsReloaded(t *testing.T) {
+	for old, replacement := range map[string]string{
+		`"sso:"`: `"staff:"`, "claim: groups": "claim: roles", "keys:": "user_claim: iss, keys:", "keys.json": "other.json",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			t.Logf("%s becomes %s", old, replacement)
+			key := jwttest.NewKey("k")
+			path := jwttest.WriteIssuers(t, key)
+			other := filepath.Join(filepath.Dir(path), "other.json")
+			jwttest.WriteFile(t, other, string(jwttest.KeySet(key)))
+			m := newMember(t, path)
+			id := m.accept(key.Sign("ann", nil))
+			jwttest.WriteFile(t, path, strings.Replace(string(must(os.ReadFile(path))), old, replacement, 1))
+			time.Sleep(3 * time.Second)
+			m.wantRecheck(id, true)
+
+			id = m.accept(key.Sign("ann", nil))
+			jwttest.WriteKeys(t, path)
+			jwttest.WriteFile(t, other, string(jwttest.KeySet()))
+			time.Sleep(3 * time.Second)
+			m.wantRecheck(id, true)
+		})
+	}
+}
+
+// An edited entry keeps the keys that the member has, even if they cannot be read now. A removed issuer is no longer contacted.
+func TestKeysLastAsLongAsTheirIssuerIsListed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		key := jwttest.NewKey("k")
+		path := jwttest.WriteIssuers(t, key)
+		issuer := &remoteIssuer{}
+		v := must(jwt.Open(path, slog.New(slog.DiscardHandler)))
+		v.FetchKeysWith(issuer.fetch)
+		go v.Run(t.Context())
+		jwttest.WriteKeys(t, path)
+		jwttest.WriteFile(t, path, strings.Replace(string(must(os.ReadFile(path))), "[holt]", "[production]", 1))
+		time.Sleep(3 * time.Second)
+		if _, err := v.Verify(t.Context(), key.Sign("ann", claims{"aud": "production"})); err != nil {
+			t.Errorf("Verify() with the new audience = %v, want nil", err)
+		}
+		jwttest.WriteFile(t, path, "[]")
+		time.Sleep(3 * time.Second)
+		before := issuer.fetches.Load()
+		time.Sleep(2 * jwt.FetchTimeout)
+		if n := issuer.fetches.Load() - before; n > 0 {
+			t.Errorf("the keys of the removed issuer were fetched %d times, want 0", n)
+		}
+	})
+}

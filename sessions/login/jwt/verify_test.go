@@ -257,6 +257,9 @@ func TestClaimsGiveTheUserAndTheGroups(t *testing.T) {
 		{"user_claim: email", claims{"email": "a@example.org", "email_verified": true}, "user:p:a@example.org"},
 		{"user_claim: email", claims{"email": "a@example.org", "email_verified": false}, "the issuer has not verified the email address in the JWT"},
 		{"user_claim: email", claims{"email": "a@example.org", "email_verified": []bool{true}}, "the issuer has not verified the email address in the JWT"},
+		{"user_claim: email", claims{"email": "a@example.org", "email_verified": "true"}, "user:p:a@example.org"},
+		{"user_claim: email", claims{"email": "a@example.org"}, "user:p:a@example.org"},
+		{"", claims{"email_verified": false}, "user:p:ann"},
 		{"user_claim: kubernetes.io", pod, `the JWT names no user: its claim "kubernetes.io" must be a string that is not empty`},
 	} {
 		path := jwttest.WriteIssuers(t, key)
@@ -412,4 +415,18 @@ func FuzzToken(f *testing.F) {
 			t.Errorf("the token gave the identities %q, want only user:sso:ann", identities(&id))
 		}
 	})
+}
+
+// The log names the user of a genuine JWT that is rejected. An expired JWT is reported as such even if its key or issuer is gone.
+func TestARejectionNamesTheUserOrTheExpiry(t *testing.T) {
+	key := jwttest.NewKey("k")
+	m := newMember(t, jwttest.WriteIssuers(t, key))
+	if _, err := m.logIn(key.Sign("ann", claims{"aud": "vault"})); err == nil || err.User != "sso:ann" {
+		t.Errorf("Token() with another audience = %#v, want an error for the user sso:ann", err)
+	}
+	for _, token := range []string{jwttest.NewKey("retired").Sign("ann", claims{"exp": 1}), key.Sign("ann", claims{"exp": 1, "iss": "former"})} {
+		if _, err := m.logIn(token); err == nil || !err.Expired {
+			t.Errorf("Token(%s) = %#v, want an expiry", describe(token), err)
+		}
+	}
 }

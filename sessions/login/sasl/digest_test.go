@@ -3,7 +3,9 @@ package sasl
 import (
 	"crypto/md5"
 	"fmt"
+	"log/slog"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +54,7 @@ func TestDigestLoginProvesTheUserName(t *testing.T) {
 		wantName       string
 	}{
 		{"kafka", "hunter2", nil, "kafka"},
+		{"kafka", "hunter2", digestResponse{"cnonce": `a"b\c`}, "kafka"},
 		{"kafka", "hunter2", digestResponse{"authzid": "admin"}, "kafka"},
 		{"zoë", "pä\"ss", nil, "zoë"},
 		{"zo\xeb", "p\xe4\"ss", digestResponse{"username": "zoë"}, "zoë"}, // Java hashes ISO 8859-1.
@@ -97,6 +100,10 @@ func TestBadDigestExchangesAreRejected(t *testing.T) {
 		{"challenge reflected", func(c []byte) []byte { return c }, "is missing"},
 		{"first token repeated", func([]byte) []byte { return nil }, "is missing"},
 		{"second use of the nonce", with("nc", "00000002"), "another exchange"},
+		{"no nonce of the client", with("cnonce", ""), "is missing"},
+		{"unfinished escape", func(c []byte) []byte { return append(correct(c), `,a="\`...) }, "malformed"},
+		{"directive without a value", func(c []byte) []byte { return append(correct(c), `,a`...) }, "malformed"},
+		{"missing comma", func(c []byte) []byte { return append(correct(c), `a=b`...) }, "malformed"},
 		{"wrong realm", with("realm", "other"), "the realm must be"},
 		{"wrong service", with("digest-uri", "imap/"+digestRealm), "the realm must be"},
 		{"security layer", with("qop", "auth-conf"), "security layer"},
@@ -133,4 +140,18 @@ func FuzzDigestResponse(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Java's client sends an authorization ID, which RFC 2831 includes in the hash.
+func TestTheAuthorizationIDIsPartOfTheDigest(t *testing.T) {
+	e := newRealm(t).server.Begin()
+	response := digestAnswer(must(e.Step(nil)).Token, "kafka", "hunter2", nil)
+	wantRejection(t, "added after hashing", e, append(response, `,authzid="kafka"`...), "wrong password")
+}
+
+// A character outside ISO 8859-1 is not cut to its low byte, which would let another password match.
+func TestAPasswordOutsideLatin1MatchesOnlyItself(t *testing.T) {
+	path := writeFile(t, filepath.Join(t.TempDir(), "jaas"), "Server { "+digestModule+" user_ann=\"\u0161\"; };")
+	e := must(Open(Config{JAASFile: path, Logger: slog.New(slog.DiscardHandler)})).Begin()
+	wantRejection(t, "the low byte", e, digestAnswer(must(e.Step(nil)).Token, "ann", "\x61", nil), "wrong password")
 }

@@ -75,7 +75,7 @@ func TestEquivalentJAASFilesYieldTheSameUsers(t *testing.T) {
 func TestQuotedPasswordsKeepTheirCharacters(t *testing.T) {
 	for written, want := range map[string]string{
 		`"a//b/*c#d;e}f"`: "a//b/*c#d;e}f", `"it's"`: "it's", `"a\"b\\c\td"`: "a\"b\\c\td", `"\351\u00e9"`: "éu00e9", `" pä$s "`: " pä$s ",
-		`"${open"`: "${open", `YWJj+/8=`: "YWJj+/8=",
+		`"\a"`: "\a", `"${open"`: "${open", `YWJj+/8=`: "YWJj+/8=",
 	} {
 		s := &secrets{passwords: map[string]string{}}
 		if err := s.addServerSection([]byte("Server { "+digestModule+" user_a="+written+"; };"), readFile); err != nil || s.passwords["a"] != want {
@@ -121,6 +121,11 @@ func TestErrorsInAJAASFileAreExplainedWithoutRevealingPasswords(t *testing.T) {
 		{"/*\n*/ // \r\n" + edit("};", "}; }"), "line 7: expected the name of a section"},
 		{encodeUTF16(plainJAAS, binary.LittleEndian), "UTF-16 without a byte-order mark"},
 		{`Server { ` + digestModule + ` username="kafka" password="hunter2"; };`, "line 1: the module is not a Krb5LoginModule, and defines no users"},
+		{edit(`"hunter2"`, `hunter2/*old*/`), "line 3: a value is followed by a comment"},
+		{edit(`hunter2`, "hunter\\\n2"), "line 3: a quoted string has no closing quote"},
+		{`Server { m required a="hunter\`, "line 1: a quoted string has no closing quote"},
+		{`Server { m required; };`, "defines no users"},
+		{kerberos("${user.home}/k", serviceName), "line 3: a value refers to a Java system property"},
 		{kerberos("", serviceName), "line 2: the Krb5LoginModule needs the option keyTab"},
 		{kerberos(keytab, ""), "line 2: the Krb5LoginModule needs the option principal"},
 		{kerberos(keytab+".missing", serviceName), "line 3: cannot read the keytab"},

@@ -230,6 +230,7 @@ func TestInvalidTicketsAndAuthenticatorsAreRejectedWithAReason(t *testing.T) {
 		{"RC4 ticket", func(c *kerberosClient) { c.serviceKey = weakKey }, "only AES"},
 		{"RC4 session key", func(c *kerberosClient) { c.ticket.Key, c.authKey = weakKey, weakKey }, "only AES"},
 		{"RC4 subkey", func(c *kerberosClient) { c.auth.SubKey = weakKey }, "only AES"},
+		{"triple DES subkey", func(c *kerberosClient) { c.auth.SubKey.KeyType = etypeID.DES3_CBC_SHA1_KD }, "only AES"},
 		{"short subkey", func(c *kerberosClient) { c.auth.SubKey.KeyValue = []byte{1} }, "only AES"},
 		{"expired", func(c *kerberosClient) { c.ticket.End = c.ticket.Start.Add(-beyondSkew) }, "expired"},
 		{"not yet valid", func(c *kerberosClient) { c.ticket.Start = c.ticket.Start.Add(beyondSkew) }, "not valid before"},
@@ -376,5 +377,13 @@ func TestDamagedEncodingsCauseNoPanic(t *testing.T) {
 				unmarshal(damaged, asnAppTag.Authenticator, new(types.Authenticator)) // It must not panic.
 			}
 		}
+	}
+}
+
+func TestAKerberosLoginNeedsNoHostAndNoAuthorizationID(t *testing.T) {
+	c := newKerberosClient("ann@"+localRealm, etypeID.AES128_CTS_HMAC_SHA1_96)
+	e, _ := c.begin(t, newRealm(t).server)
+	if step, err := e.Step(c.choose("\x01\x00\x00\x00")); err != nil || step.Valid == nil || step.Name != "ann@"+localRealm {
+		t.Errorf("Step() = %+v, %v; want a login as ann@%s", step, err, localRealm)
 	}
 }

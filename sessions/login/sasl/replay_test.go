@@ -47,4 +47,28 @@ func TestAFullReplayCacheAdmitsNoReplayAndLocksOutNoOtherClient(t *testing.T) {
 	if err := cache.add("late", nil, now, now); err != nil || cache.size != 2 {
 		t.Errorf("after a pause, add() = %v and the size is %d; want nil and 2, for the new client and its login", err, cache.size)
 	}
+	if n := len(cache.clients); n != 1 {
+		t.Errorf("after a pause, the cache has %d clients, want 1", n)
+	}
+}
+
+// A burst of logins cannot grow the cache beyond its limit, and stays protected from replays however often the cache is compacted.
+func TestABurstOfLoginsCannotBeReplayedLater(t *testing.T) {
+	cache := replayCache{limit: 10, clients: map[string]*clientLogins{}}
+	start := time.Unix(1e9, 0)
+	for round := range 3 {
+		now := start.Add(time.Duration(round) * time.Minute)
+		accepted := 0
+		for i := range 2 * cache.limit {
+			if cache.add(fmt.Sprint("client", round), []byte{byte(i)}, now, now) == nil {
+				accepted++
+			}
+		}
+		if accepted == 0 || accepted > cache.limit {
+			t.Errorf("round %d: %d logins were accepted, want 1 to %d", round, accepted, cache.limit)
+		}
+	}
+	if cache.add("client0", []byte{0}, start, start.Add(3*time.Minute)) == nil {
+		t.Error("a replay of the first login was accepted")
+	}
 }
