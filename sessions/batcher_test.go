@@ -371,3 +371,49 @@ func TestGetWithinReturnsErrNoLeaderWhenItsTimeoutChannelCloses(t *testing.T) {
 		}
 	})
 }
+
+// A queued keepalive and a queued touch are both sent with the next request, even if canceled calls fill the queue meanwhile.
+func TestQueuedRenewalsSurviveAFloodOfCanceledCalls(t *testing.T) {
+	o := &fakeLeader{latency: time.Second}
+	runBatcherTest(t, o, func(t *testing.T, b *batcher[znode.Owner]) {
+		b.touch(1)
+		synctest.Wait()
+		time.AfterFunc(tick, func() {
+			b.touch(3)
+			canceled, cancel := context.WithCancel(t.Context())
+			cancel()
+			for range 2 {
+				_, _ = b.get(canceled, make([]znode.Owner, MaxWaiting/2))
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second+tick)
+		defer cancel()
+		if _, err := b.get(ctx, ownersFrom(2, 1)); err != nil || o.recorded()[1].owners != 2 {
+			t.Errorf("get() = %v after the requests %+v, want nil and a second request for 2 sessions", err, o.recorded())
+		}
+	})
+}
+
+// Calls that fail on a sick member no longer count toward MaxWaiting, which runBatcherTest checks.
+func TestFailedCallsFreeTheirCapacity(t *testing.T) {
+	runBatcherTest(t, &fakeLeader{err: command.ErrSick, latency: time.Second}, func(t *testing.T, b *batcher[znode.Owner]) {
+		for wait, want := range map[time.Duration]error{tick: command.ErrNoLeader, time.Minute: command.ErrSick} {
+			ctx, cancel := context.WithTimeout(t.Context(), wait)
+			if _, err := b.get(ctx, ownersFrom(1, 2)); !errors.Is(err, want) {
+				t.Errorf("get() with a timeout of %v = %v, want %v", wait, err, want)
+			}
+			cancel()
+		}
+	})
+}
+
+func TestCloseFailsACallerWhoseRequestIsInFlight(t *testing.T) {
+	runBatcherTest(t, &fakeLeader{err: command.ErrNoLeader, latency: time.Second}, func(t *testing.T, b *batcher[znode.Owner]) {
+		time.AfterFunc(tick, b.close)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := b.get(ctx, ownersFrom(1, 1)); !errors.Is(err, command.ErrShuttingDown) {
+			t.Errorf("get() = %v, want ErrShuttingDown", err)
+		}
+	})
+}

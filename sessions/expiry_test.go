@@ -264,3 +264,77 @@ func TestLeaderRetriesReadingTheState(t *testing.T) {
 		within(t, "the expiry", f.endOf(1), begin, 2*time.Second, 3*time.Second)
 	})
 }
+
+// A keepalive arrives while the session's expiry is in flight, and the proposal fails before the quorum has responded. The
+// session lives for as long as the response promises.
+func TestKeepaliveDuringAFailedExpiryHoldsForAFullTimeout(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const timeout = 5 * time.Second
+		f := clusterWithLeader(t, 1)
+		defer f.close()
+		f.open(1, timeout)
+		proposed := make(chan struct{})
+		f.members[0].set(func(m *member) {
+			m.latency = 2 * tick
+			m.propose = func(context.Context, *znode.Txn) (*znode.Result, error) {
+				m.set(func(m *member) { m.propose = nil })
+				close(proposed)
+				time.Sleep(tick)
+				return nil, command.ErrThrottled
+			}
+		})
+		<-proposed
+		promised := time.Duration(f.mustKeepalive(0, 1).ExpiresIn) * time.Millisecond
+		renewed := time.Now()
+		time.Sleep(2 * timeout)
+		within(t, "the expiry", f.endOf(1), renewed, promised, timeout+time.Second)
+	})
+}
+
+// Whatever happens while its expiry is in flight, a session whose client stays silent ends on time.
+func TestSilentSessionEndsAfterAnInterruptedExpiry(t *testing.T) {
+	const timeout = 2 * time.Second
+	use := &znode.Txn{Session: new(key(1)), Ops: []znode.Op{znode.AddWatchOp(znode.Root, znode.ExistsWatch)}}
+	for _, tt := range []struct {
+		name      string
+		pause     bool // the member briefly appears not to lead, and the proposal is lost
+		meanwhile *znode.Txn
+		want      time.Duration
+	}{
+		{"a write overtakes it", false, use, timeout},
+		{"the leader pauses", true, nil, 0},
+		{"a close during a pause", true, &znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(1))}}, 0},
+	} {
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 1)
+			defer f.close()
+			f.open(1, timeout)
+			proposed := make(chan struct{})
+			f.members[0].set(func(m *member) {
+				m.propose = func(_ context.Context, txn *znode.Txn) (*znode.Result, error) {
+					m.set(func(m *member) { m.propose = nil })
+					close(proposed)
+					time.Sleep(3 * tick)
+					if tt.pause {
+						return nil, command.ErrUnknown
+					}
+					return f.apply(txn)
+				}
+			})
+			<-proposed
+			begin := time.Now()
+			if tt.pause {
+				f.members[0].set(func(m *member) { m.term = 0 })
+			}
+			time.Sleep(2 * tick)
+			if tt.meanwhile != nil {
+				if _, err := f.apply(tt.meanwhile); err != nil {
+					t.Fatal(err)
+				}
+			}
+			f.members[0].set(func(m *member) { m.term = 1 })
+			time.Sleep(2 * timeout)
+			within(t, tt.name+": the end", f.endOf(1), begin, tt.want, tt.want+time.Second)
+		})
+	}
+}

@@ -66,6 +66,11 @@ type member struct {
 	stalled  chan struct{}                                                    // if not nil, calls block until it is closed
 	stallAt  string                                                           // if not empty, only this call blocks
 	stateErr error
+
+	unreachable bool               // a quorum cannot send requests to it
+	committed   uint64             // the commit index; the applied index is always 0
+	unapplied   *command.Unapplied // returned by ConfirmLeases
+	health      command.Health
 	counts
 }
 
@@ -201,10 +206,17 @@ func (m *member) Confirm(ctx context.Context) error {
 }
 
 func (m *member) ConfirmLeases(ctx context.Context) (*command.Unapplied, error) {
-	return nil, m.Confirm(ctx)
+	err := m.Confirm(ctx)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.unapplied, err
 }
 
-func (m *member) ApplyProgress() (applied, committed uint64) { return 0, 0 }
+func (m *member) ApplyProgress() (applied, committed uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return 0, m.committed
+}
 
 func (m *member) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 	m.mu.Lock()
@@ -386,6 +398,14 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-func (m *member) Reachable() bool { return true }
+func (m *member) Reachable() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.unreachable
+}
 
-func (m *member) Health() command.Health { return command.Health{} }
+func (m *member) Health() command.Health {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.health
+}

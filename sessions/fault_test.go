@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,5 +200,54 @@ func TestAPartitionedLeaderNeitherRenewsNorExpires(t *testing.T) {
 			t.Errorf("the partitioned leader proposed %d expiries, want 0", n)
 		}
 		within(t, "the expiry of the silent session", f.endOf(2), changed, timeout, timeout+time.Second)
+	})
+}
+
+// A fault that keeps clients from renewing for more than half a second gives their sessions a full timeout again. A shorter
+// one does not delay an expiry.
+func TestOnlyALongInterruptionExtendsTheLeases(t *testing.T) {
+	const timeout = 4 * time.Second
+	unreachable := func(m *member) { m.unreachable = true }
+	slowApply := func(m *member) { m.committed = 1 }
+	noQuorum := func(m *member) { m.cut = true }
+	for _, tt := range []struct {
+		name  string
+		fault func(*member)
+		lasts time.Duration
+		want  time.Duration // from the start of the fault, which is a second after the session was opened
+	}{
+		{"briefly unreachable", unreachable, 3 * tick, timeout - time.Second},
+		{"unreachable", unreachable, 2 * timeout, 3 * timeout},
+		{"an entry is applied late", slowApply, time.Second, stallLimit + timeout},
+		{"no quorum", noQuorum, 2 * timeout, 3 * timeout},
+	} {
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 1)
+			defer f.close()
+			f.open(1, timeout)
+			time.Sleep(time.Second)
+			begin := time.Now()
+			f.members[0].set(tt.fault)
+			time.Sleep(tt.lasts)
+			f.members[0].set(func(m *member) {
+				m.unreachable = false
+				m.cut = false
+			})
+			time.Sleep(2 * timeout)
+			within(t, tt.name+": the expiry", f.endOf(1), begin, tt.want, tt.want+time.Second)
+		})
+	}
+}
+
+// A sick member delivers no events, so its clients must move to another member to keep their sessions.
+func TestASickMemberRefusesKeepalives(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 2)
+		defer f.close()
+		f.open(1, time.Minute)
+		f.members[1].set(func(m *member) { m.health.Level = command.Sick })
+		if l, err := f.keepalive(1, 1, time.Second); !errors.Is(err, command.ErrSick) {
+			t.Errorf("Keepalive() = %+v, %v, want ErrSick", l, err)
+		}
 	})
 }

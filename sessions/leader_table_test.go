@@ -145,3 +145,28 @@ func TestMemoryPerLeaseIsBounded(t *testing.T) {
 	runtime.KeepAlive(table)
 	runtime.KeepAlive(sessions)
 }
+
+// The remaining sessions expire on time after thousands of others have been closed. A new leader may learn of a close twice.
+func TestSessionsExpireOnTimeAfterManyOthersClosed(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	table := newLeaseTable(znode.NewMachine().State().Sessions, 0)
+	model := naive{}
+	var closes []command.SessionChange
+	for i := range 3 * maxStale {
+		s := &znode.Session{Key: key(i), Owner: znode.Owner(i + 1), Timeout: 500 + r.Int64N(500)}
+		if shortest := []int64{100, 300, 200}; i < len(shortest) { // The session that is due first is closed.
+			s.Timeout = shortest[i]
+		}
+		table.apply([]command.SessionChange{{Session: s, Kind: command.SessionOpened}}, 0)
+		if i%20 == 1 || i%20 == 2 {
+			model[s.Owner] = time.Duration(s.Timeout) * time.Millisecond
+		} else {
+			closes = append(closes, command.SessionChange{Session: s, Kind: command.SessionClosed})
+		}
+	}
+	table.apply(closes, 0)
+	table.apply(closes, 0)
+	for now := time.Duration(0); now <= time.Second; now += time.Millisecond {
+		takeAll(t, table, model, map[znode.Owner]*lease{}, now)
+	}
+}

@@ -36,4 +36,11 @@ func TestLeaseFollowsAChangedTimeout(t *testing.T) {
 	wantDeadline("later renewals use the shorter timeout", 24*time.Second)
 	table = newLeaseTable(machine.State().Sessions, 4*time.Second)
 	wantDeadline("a new leader honors any lease of its predecessor", 24*time.Second)
+	table.renew(table.leases[k], 23*time.Second)
+	takeOver(23*time.Second, time.Second)
+	wantDeadline("a shorter timeout does not cut a lease that was just renewed", 27*time.Second)
+	table.remove(table.leases[k])
+	if n := len(table.promised); n > 0 {
+		t.Errorf("the table retains %d deadlines after the session has ended, want 0", n)
+	}
 }

@@ -148,8 +148,12 @@ func TestSessionOpenedJustNowCanBeRenewed(t *testing.T) {
 		begin := time.Now()
 		f.mu.Lock()
 		f.machine.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key(1), 5000)}})
+		other := f.machine.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key(2), 5000)}}).Ops[0].Session
 		f.state.Store(f.machine.State())
 		f.mu.Unlock()
+		if got, err := f.members[0].leases.Lookup(t.Context(), []znode.Owner{other.Owner}); err != nil || !got[0].Alive {
+			t.Errorf("Lookup() = %+v, %v, want a live session", got, err)
+		}
 		f.mustKeepalive(0, 1)
 		if time.Since(begin) > 2*batchGap {
 			t.Errorf("Keepalive() took %v, want at most %v", time.Since(begin), 2*batchGap)
@@ -285,5 +289,21 @@ func TestTouchRenewsWithoutAQuorumCheck(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		within(t, "the expiry of session 1", f.endOf(1), last, 2*time.Second, 3*time.Second)
 		within(t, "the expiry of session 2", f.endOf(2), last, 2*time.Second, 3*time.Second)
+	})
+}
+
+// While commits wait to be applied, an unknown session is not reported as ended, because one of them may open it.
+func TestUnknownSessionIsUndecidedWhileCommitsAreUnapplied(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 2)
+		defer f.close()
+		f.open(1, znode.MaxSessionTimeout*time.Millisecond)
+		f.members[0].set(func(m *member) { m.unapplied = command.NewUnapplied() })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		got, err := f.members[1].leases.TryKeepalive(ctx, []znode.SessionKey{key(1), key(2)})
+		if err != nil || !got[0].Alive || !got[1].Undecided {
+			t.Errorf("TryKeepalive() = %+v, %v, want a live and an undecided session", got, err)
+		}
 	})
 }
