@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -89,6 +90,10 @@ func TestEntriesMatchIdentities(t *testing.T) {
 		{"ip:fd00::/8:r", []ID{addr("fd12::1%eth0")}, true},
 		{"ip:fd00::1:r", []ID{addr("fd00::2")}, false},
 		{"x509:CN=bob,O=Example:r", []ID{subject}, true},
+		{"ip:97.0.0.0/8:r", []ID{{User, "anna"}}, false}, // The name has the bytes of an address in the range.
+		{"ip:::ffff:0:0/96:r", []ID{addr("8.8.8.8")}, true},
+		{"user:" + OldDigestOf("sso", "b").Name + ":r", []ID{OldDigestOf("sso", "b")}, false},
+		{"user:Ann Lee:r", []ID{{User, "Ann Lee"}}, true},
 		{"x509:CN=bob:r", []ID{subject}, false},
 		{"world:anyone:c", []ID{{Scheme: Super}}, true},
 		{"world:anyone:", []ID{bob}, false},
@@ -150,6 +155,9 @@ func TestExpandReplacesAuthWithTheCallersIdentities(t *testing.T) {
 	if want := []Entry{{bob, Read | Write}, {subject, Read | Write}, {ID{World, Anyone}, Read}}; err != nil || !slices.Equal(all, want) {
 		t.Errorf("Expand() = %v, %v, want %v", all, err, want)
 	}
+	if all, err := Expand(entries, mustWho(t, ID{SASL, "kafka"})); err != nil || all[0].String() != "sasl:kafka:rw" {
+		t.Errorf("Expand() with a SASL login = %v, %v, want sasl:kafka:rw first", all, err)
+	}
 	if _, err := Expand(entries, mustWho(t, addr)); err != ErrNobody {
 		t.Errorf("Expand() with only an address = %v, want ErrNobody", err)
 	}
@@ -175,6 +183,9 @@ func TestListsAreInterned(t *testing.T) {
 func TestMaskedShowsNoHash(t *testing.T) {
 	if got := DigestOf("bob", "b").Masked().String(); got != "digest:bob:x" {
 		t.Errorf("Masked() = %s, want digest:bob:x", got)
+	}
+	if got := OldDigestOf("bob", "b").Masked().String(); got != "digest:bob:x" {
+		t.Errorf("Masked() of a SHA-1 digest = %s, want digest:bob:x", got)
 	}
 	if id := (ID{X509, "CN=a:b"}); id.Masked() != id {
 		t.Errorf("Masked() of %v = %v, want it unchanged", id, id.Masked())
@@ -206,6 +217,95 @@ func BenchmarkAllows(b *testing.B) {
 	for b.Loop() {
 		if !l.Allows(who, Write) {
 			b.Fatal("Allows() = false, want true")
+		}
+	}
+}
+
+func TestGrantsBeyondReportsWiderAccess(t *testing.T) {
+	for _, tt := range []struct {
+		list, other string
+		want        bool
+	}{
+		{"user:ann:rw", "user:ann:r", true},
+		{"user:ann:r", "user:ann:rw", false},
+		{"user:ann:r", "world:anyone:r", false},
+	} {
+		if got := list(t, tt.list).GrantsBeyond(list(t, tt.other)); got != tt.want {
+			t.Errorf("%s: GrantsBeyond(%s) = %t, want %t", tt.list, tt.other, got, tt.want)
+		}
+	}
+}
+
+// A denial names the permissions that are missing.
+func TestWordsNamesThePermissions(t *testing.T) {
+	if got, want := (Create | Write).Words(), "create or write"; got != want {
+		t.Errorf("Words() = %q, want %q", got, want)
+	}
+}
+
+// subjectsOfSize returns n distinct identities, each of which is encoded in the given number of bytes.
+func subjectsOfSize(n, size int) (ids []ID) {
+	for i := range n {
+		ids = append(ids, ID{X509, fmt.Sprintf("%0*d", size-headBytes, i)})
+	}
+	return ids
+}
+
+// An ACL has at most 1,024 entries and 64 KiB. Members before cluster version 9 accept only 8 KiB.
+func TestListsAreLimitedInCountAndSize(t *testing.T) {
+	for _, tt := range []struct {
+		entries, size int
+		valid, large  bool
+	}{
+		{8, 1024, true, false},
+		{8, 1025, true, true},
+		{1024, 64, true, true},
+		{1024, 65, false, false},
+		{1025, 10, false, false},
+	} {
+		entries, _ := ExpandTo([]Entry{{ID{Scheme: Auth}, Read}}, subjectsOfSize(tt.entries, tt.size))
+		if l, err := NewList(entries); (err == nil) != tt.valid || l.ExceedsLegacyLimits() != tt.large {
+			t.Errorf("NewList() = %v and ExceedsLegacyLimits() = %t, want %+v", err, l.ExceedsLegacyLimits(), tt)
+		}
+	}
+}
+
+// During an upgrade, the log must receive nothing that an older member cannot decode.
+func TestIdentitiesThatOlderMembersRejectAreRecognized(t *testing.T) {
+	for _, tt := range []struct {
+		ids, size int
+		want      bool
+	}{{64, 10, false}, {65, 10, true}, {4, 1028, false}, {5, 1000, true}} {
+		if got := mustWho(t, subjectsOfSize(tt.ids, tt.size)...).IsLarge(); got != tt.want {
+			t.Errorf("IsLarge() of %d identities of %d bytes = %t, want %t", tt.ids, tt.size, got, tt.want)
+		}
+	}
+	for entry, want := range map[string]bool{OldDigestOf("", "p").String() + ":r": true, "ip:58.0.0.1:r": false} {
+		if got := list(t, entry).NamesExternal(); got != want {
+			t.Errorf("%s: NamesExternal() = %t, want %t", entry, got, want)
+		}
+	}
+}
+
+// A damaged backup or log entry yields an error instead of an ACL or a caller.
+func TestMalformedEncodingsAreRejected(t *testing.T) {
+	entry := func(s Scheme, p Perms, name string) string { return string(appendEntry(nil, s, p, name)) }
+	ann := entry(User, 0, "ann")
+	for _, s := range []string{
+		ann[:2], ann[:5], entry(User, All+1, "ann"), strings.Repeat(entry(User, Read, "ann"), 2), entry(IP, 0, ""),
+		entry(Super, 0, "root"), ann + entry(Super, 0, ""), entry(World, 0, ""), entry(Auth, 0, ""), entry(schemes, 0, ""),
+		entry(X509, 0, strings.Repeat("x", MaxIDBytes+1)),
+	} {
+		if _, err := Decode(s); err == nil || Who(s).Validate() == nil {
+			t.Errorf("%.40q: Decode() = %v and Validate() = %v, want an error from both", s, err, Who(s).Validate())
+		}
+	}
+}
+
+func TestIsDigestRequiresAUserAndASHA256Hash(t *testing.T) {
+	for _, id := range []ID{DigestOf("", "p"), OldDigestOf("root", "p")} {
+		if IsDigest(id.Name) {
+			t.Errorf("IsDigest(%q) = true, want false", id.Name)
 		}
 	}
 }

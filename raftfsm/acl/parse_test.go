@@ -1,6 +1,9 @@
 package acl
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // Parse accepts commas, white space and other common separators between ACL entries. It rejects an empty list, a
 // trailing comma and a list with a malformed entry.
@@ -30,5 +33,18 @@ func TestParseKeepsSeparatorsInsideAnID(t *testing.T) {
 		if entries, err := Parse(list); err != nil || len(entries) != 2 || entries[0].ID.String() != id || entries[1].ID.String() != id {
 			t.Errorf("Parse(%q) = %v, %v, want two entries for %s", list, entries, err, id)
 		}
+	}
+}
+
+// An exported entry is read back unchanged, even if its ID looks like a list or has quotes of its own.
+func TestParseReadsBackTheTextOfAnEntry(t *testing.T) {
+	for _, name := range []string{"sso:a:r,world:anyone", `"ann"`, "`ann`"} {
+		want := Entry{ID{SASL, name}, Read}
+		if got, err := Parse(want.Text()); err != nil || !slices.Equal(got, []Entry{want}) {
+			t.Errorf("Parse(%s) = %v, %v, want %v", want.Text(), got, err, want)
+		}
+	}
+	if got := text(list(t, "user:'a':r")); got != "user:'a':r" {
+		t.Errorf("user:'a':r is parsed as %s, want it unchanged", got)
 	}
 }

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -92,7 +93,7 @@ func TestLegacyAndWithoutDigestsRemoveIdentities(t *testing.T) {
 	if got, want := w.Legacy(), callerOf(t, ann, oldAnn, bob, ip); got != want {
 		t.Errorf("Legacy() = %q, want %q", got, want)
 	}
-	got := w.WithoutDigests(func(user string) bool { return user == "ann" })
+	got := w.WithoutDigests(func(user string) bool { return user != "bob" })
 	if want := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, bob, ip, ID{X509, "CN=ann"}); got != want {
 		t.Errorf("WithoutDigests(ann) = %q, want %q", got, want)
 	}
@@ -105,5 +106,26 @@ func TestACallersIdentitiesAreLimitedInCountAndSize(t *testing.T) {
 		if _, err := NewWho(append(ids, small)...); err == nil || (full+callerOf(t, small)).Validate() == nil {
 			t.Errorf("for %d identities, NewWho() = %v and Validate() = %v, want an error from both", len(ids)+1, err, (full + callerOf(t, small)).Validate())
 		}
+	}
+}
+
+func TestNamesAreUTF8OfLimitedLength(t *testing.T) {
+	for longest, check := range map[string]func(string) string{
+		strings.Repeat("u", 512):          CheckUser,
+		strings.Repeat("g", 64):           CheckGroup,
+		"sso:" + strings.Repeat("u", 508): CheckPrefixedName,
+	} {
+		for name, valid := range map[string]bool{longest: true, longest + "x": false, longest[:5] + "\xff": false} {
+			if problem := check(name); (problem == "") != valid {
+				t.Errorf("the name %.8q of %d bytes has the problem %q, want valid = %t", name, len(name), problem, valid)
+			}
+		}
+	}
+}
+
+func TestDigestUsersListsTheUserOfEveryDigest(t *testing.T) {
+	l := list(t, fmt.Sprintf("%s:r,user:cid:r,%s:r", DigestOf("ann", "a"), DigestOf("bob", "b")))
+	if got := slices.Collect(l.DigestUsers()); !slices.Equal(got, []string{"ann", "bob"}) {
+		t.Errorf("DigestUsers() = %q, want ann and bob", got)
 	}
 }
