@@ -329,6 +329,9 @@ func TestAnEntryDamagedInMemoryIsFatalAndIsNotSent(t *testing.T) {
 				c.before(g, stored)
 			}
 			if err = g.GetLog(1, read); err == nil {
+				if read.Term != stored.Term || read.Type != stored.Type {
+					t.Errorf("GetLog() = %+v, want an error for the damaged term or type", read)
+				}
 				if c.after != nil {
 					c.after(g, read)
 				}
@@ -383,6 +386,12 @@ func TestASnapshotDamagedWhileItIsSentStaysIncomplete(t *testing.T) {
 	defer store.Close()
 	data := bytes.Repeat([]byte("snapshot"), 10_000)
 	snaps, id := storeSnapshot(t, store, data)
+	_, intact, err := snaps.Open(id)
+	noError(t, err)
+	defer intact.Close()
+	if sent, err := io.ReadAll(intact); err != nil || !bytes.Equal(sent, data) {
+		t.Errorf("before the damage, %d of %d bytes were sent with the error %v, want all of them", len(sent), len(data), err)
+	}
 	_, r, err := snaps.Open(id)
 	noError(t, err)
 	defer r.Close()
@@ -417,5 +426,75 @@ func TestASnapshotGetsItsChecksumAfterACrash(t *testing.T) {
 	listed := slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.Index == 150 })
 	if !listed || checksumPending(interrupted.path) {
 		t.Errorf("after the crash, the snapshot is listed = %t and checksumPending() = %t, want true and false", listed, checksumPending(interrupted.path))
+	}
+}
+
+// A stored term is refused if its checksum is wrong. Without a checksum, it must not be older than the log or the vote.
+func TestADamagedTermIsRefused(t *testing.T) {
+	tier.Slow(t)
+	key := []byte(keyCurrentTerm)
+	for name, change := range map[string]func(Raw) error{
+		"a wrong checksum":   func(db Raw) error { return db.Set(key, make([]byte, 8+crc32.Size)) },
+		"older than the log": func(db Raw) error { return db.SetUint64(key, 0) },
+		"older than the vote": func(db Raw) error {
+			return errors.Join(db.SetUint64(key, 3), db.Set([]byte(keyVote), encodeVote(4, []byte("b"))))
+		},
+	} {
+		dir := checksummedDirectory(t)
+		asOlderProgram(t, dir, func(db Raw) { noError(t, change(db)) })
+		err := CheckFolder(dir, func(s *Store) error { return s.VerifyLog(nil) })
+		if refused, ok := errors.AsType[*StoreError](err); !ok || refused.Reason != ReasonDamaged {
+			t.Errorf("%s: CheckFolder() = %v, want damage", name, err)
+		}
+	}
+}
+
+// A gap in the log, or a log that a snapshot has replaced, is damage unless the newest snapshot covers the missing entries.
+func TestMissingEntriesNeedASnapshot(t *testing.T) {
+	dir := usedDirectory(t)
+	asOlderProgram(t, dir, func(db Raw) { noError(t, db.DeleteRange(50, 100)) })
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
+	defer store.Close()
+	wantRequired := func(index uint64) {
+		t.Helper()
+		if store.CheckNewestSnapshot(index-1) == nil {
+			t.Errorf("CheckNewestSnapshot(%d) = nil, want an error", index-1)
+		}
+		noError(t, errors.Join(store.CheckNewestSnapshot(index), store.VerifyLog(nil)))
+	}
+	wantRequired(100)
+	noError(t, guardStores(t, Config{Raw: store}).Boundary(200, 2))
+	wantRequired(200)
+}
+
+// An intact entry that is stored under another index is never returned.
+func TestAMisplacedEntryIsFatal(t *testing.T) {
+	raw := raft.NewInmemStore()
+	stored := withChecksums(entries(1, 2, 1))
+	noError(t, raw.StoreLogs(stored))
+	*stored[0] = *stored[1]
+	g := guardStores(t, Config{Raw: raw})
+	if err := g.GetLog(1, new(raft.Log)); err == nil || len(g.fatal) != 1 {
+		t.Errorf("GetLog() = %v with the fatal errors %v, want an error and one fatal error", err, g.fatal)
+	}
+}
+
+// Damage to the key of a log entry is found, whether the key is in a leaf or in a branch of raft.db.
+func TestInspectionFindsADamagedKey(t *testing.T) {
+	const first, last = 0x7a7a7a00, 0x7a7a7a7a // These keys resemble no other bytes in the file.
+	path := filepath.Join(t.TempDir(), BoltFile)
+	db, err := OpenBolt(path)
+	noError(t, err)
+	noError(t, errors.Join(db.StoreLogs(entries(first, last, 1)), db.Close()))
+	size, err := highWaterBytes(path)
+	noError(t, errors.Join(err, os.Truncate(path, size)))
+	intact, err := os.ReadFile(path)
+	noError(t, err)
+	for _, index := range []uint64{first, last} { // Only the first key is repeated in a branch.
+		noError(t, os.WriteFile(path, bytes.Replace(intact, entryKey(index), entryKey(index-1), 1), 0o600))
+		if _, err := inspectBolt(path); err == nil {
+			t.Errorf("inspectBolt() accepted a damaged key of entry %#x", index)
+		}
 	}
 }

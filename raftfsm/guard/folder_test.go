@@ -121,6 +121,7 @@ func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 		{"first meta page zeroed", change(BoltFile, func(b []byte) []byte { clear(b[:page]); return b }), testIdentity, ReasonDamaged},
 		{"second meta page zeroed", change(BoltFile, func(b []byte) []byte { clear(b[page : 2*page]); return b }), testIdentity, ReasonDamaged},
 		{"a bit of the first meta page", change(BoltFile, func(b []byte) []byte { b[pageHeaderSize+40] ^= 4; return b }), testIdentity, ReasonDamaged},
+		{"the checksum of a meta page", change(BoltFile, func(b []byte) []byte { b[page+pageHeaderSize+metaOffChecksum] ^= 1; return b }), testIdentity, ReasonDamaged},
 		{"raft.db is not a bolt file", change(BoltFile, func([]byte) []byte { return make([]byte, 8*page) }), testIdentity, ReasonDamaged},
 		{"journal missing", remove(JournalFile), testIdentity, ReasonDamaged},
 		{"journal of length zero", change(JournalFile, func([]byte) []byte { return nil }), testIdentity, ReasonDamaged},

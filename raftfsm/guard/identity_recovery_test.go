@@ -32,6 +32,9 @@ func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
 	}
 	noError(t, store.Close())
 
+	if err := CheckFolder(dir); err == nil {
+		t.Error("CheckFolder() accepted a directory with an unfinished recovery")
+	}
 	for _, want := range []Identity{{}, testIdentity, {Cluster: "c3"}} {
 		store, err := OpenStore(dir, want)
 		reason := reasonOf(t, store, err)

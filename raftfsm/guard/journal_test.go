@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"holt/tests/tier"
 )
 
@@ -128,5 +130,16 @@ func TestCheckFolderDoesNotUpgradeAnOlderDirectory(t *testing.T) {
 	noError(t, os.WriteFile(filepath.Join(dir, BoltFile), nil, 0o600))
 	if err := CheckFolder(dir); reasonOf(t, nil, err) != ReasonAmnesia {
 		t.Errorf("CheckFolder() with an empty raft.db = %v, want ReasonAmnesia", err)
+	}
+}
+
+// A failure of the journal stops the member even if no call from Raft has seen it.
+func TestAFailureOfTheJournalIsFatal(t *testing.T) {
+	store, err := OpenStore(t.TempDir(), testIdentity)
+	noError(t, err)
+	defer store.Close()
+	g := guardStores(t, Config{Raw: store})
+	if err := store.Rewrite(func(raft.LogStore) error { return errKilled }); err == nil || len(g.fatal) != 1 {
+		t.Errorf("Rewrite() = %v with the fatal errors %v, want an error and one fatal error", err, g.fatal)
 	}
 }

@@ -332,8 +332,16 @@ func TestMismatchedJournalAndStoreAreRejected(t *testing.T) {
 				must(t, d.backingStore.InmemStore.StoreLog(e))
 			}
 		}, ErrDamaged},
-		"the journal of another directory": {func(t *testing.T, d *fixture) { must(t, Make(&d.file, [IDBytes]byte{2}, simCapacity)) }, ErrForeign},
-		"no journal":                       {func(t *testing.T, d *fixture) { d.file = journaltest.File{} }, ErrDamaged},
+		"the journal of another directory":         {func(t *testing.T, d *fixture) { must(t, Make(&d.file, [IDBytes]byte{2}, simCapacity)) }, ErrForeign},
+		"no journal":                               {func(t *testing.T, d *fixture) { d.file = journaltest.File{} }, ErrDamaged},
+		"a record that is longer than the journal": {func(_ *testing.T, d *fixture) { d.file.Flip(ringOffset+4, 0x40) }, ErrDamaged},
+		"an older program's header with a wrong checksum": {func(t *testing.T, d *fixture) {
+			for at := int64(0); at < ringOffset; at += blockBytes {
+				_, err := d.file.WriteAt(make([]byte, extensionBytes), at+marksBytes)
+				must(t, err)
+				d.file.Flip(at+marksBytes-1, 1)
+			}
+		}, ErrDamaged},
 		"all zeros": {func(t *testing.T, d *fixture) {
 			_, err := d.file.WriteAt(make([]byte, ringOffset), 0)
 			must(t, err)
@@ -367,4 +375,122 @@ func TestClosedLogRejectsChanges(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Every entry of a full journal is recovered, including one that ends on the last byte of the ring.
+func TestACompletelyFullJournalIsRecovered(t *testing.T) {
+	d := newFixture(t)
+	d.backingStore.err = errFull
+	l := d.open(t)
+	const last = simCapacity / blockBytes
+	for _, e := range entryRange(1, last) {
+		e.Extensions = make([]byte, blockBytes-recordHead-entryHead-len(e.Data))
+		must(t, l.StoreLog(e))
+	}
+	kill(l)
+	l = d.open(t)
+	defer l.Close()
+	must(t, checkEntries(l, 1, last))
+}
+
+// A large entry goes directly to the backing store. Its loss is noticed once the log has been idle or closed.
+func TestTheLossOfAnEntryThatBypassedTheJournalIsDetected(t *testing.T) {
+	for _, closed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newFixture(t)
+			l := d.open(t)
+			_, err := l.WriteLogs([]*raft.Log{{Index: 1, Data: make([]byte, simCapacity)}})
+			must(t, err)
+			if closed {
+				must(t, l.Close())
+			} else {
+				must(t, l.SyncTo(0))
+				time.Sleep(3 * SealEvery)
+				kill(l)
+			}
+			d.backingStore.InmemStore = raft.NewInmemStore()
+			if _, err := open(d.config()); !errors.Is(err, ErrStoreDamaged) {
+				t.Errorf("closed = %t: open() = %v, want ErrStoreDamaged", closed, err)
+			}
+		})
+	}
+}
+
+// The header has a second copy, so damage to any one of its bytes is harmless.
+func TestOneDamagedCopyOfTheHeaderIsHarmless(t *testing.T) {
+	d := newFixture(t)
+	l := d.open(t)
+	must(t, l.MarkChecksummed())
+	must(t, l.Close())
+	want, err := readMarks(&d.file)
+	must(t, err)
+	for i := range uint64(marksBytes + extensionBytes) {
+		at := int64(want.number%generations*copies*blockBytes + i)
+		d.file.Flip(at, 1)
+		if got, err := readMarks(&d.file); err != nil || got != want || !got.checksummed {
+			t.Errorf("with byte %d damaged, readMarks() = %+v, %v, want %+v with the flag checksummed", i, got, err, want)
+		}
+		d.file.Flip(at, 1)
+	}
+}
+
+// headerFaultFile is a journal file whose header cannot be written while err is set.
+type headerFaultFile struct {
+	File
+	err error
+}
+
+func (f *headerFaultFile) WriteAt(p []byte, at int64) (int, error) {
+	if f.err != nil && at < ringOffset {
+		return 0, f.err
+	}
+	return f.File.WriteAt(p, at)
+}
+
+// While the header cannot be written, the space of flushed entries is not reused, so every acknowledged entry survives a crash.
+// Any cause other than a full disk is fatal.
+func TestAppendsStopWhenTheHeaderCannotBeWritten(t *testing.T) {
+	for cause, fatal := range map[error]int{errFull: 0, errSync: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newFixture(t)
+			file := &headerFaultFile{File: &d.file}
+			cfg := d.config()
+			cfg.File = file
+			l, err := open(cfg)
+			must(t, err)
+			file.err = cause
+			var last uint64
+			for err == nil && last < 100 {
+				last++
+				err = l.StoreLogs(entryRange(last, last))
+				l.maintain()
+				time.Sleep(SealEvery)
+			}
+			if !errors.Is(err, cause) || len(d.failed) != fatal {
+				t.Errorf("StoreLogs() = %v with the fatal errors %v, want %v and %d of them", err, d.failed, cause, fatal)
+			}
+			l = d.open(t)
+			defer l.Close()
+			if got, _ := l.LastIndex(); got < last-1 {
+				t.Errorf("%v: the log ends at %d after a crash, want at least %d", cause, got, last-1)
+			}
+		})
+	}
+}
+
+// Appends continue for as long as the backing store has space for one of them at a time.
+func TestANearlyFullBackingStoreTakesSingleAppends(t *testing.T) {
+	d := newFixture(t)
+	d.backingStore.onStore = func(n int) {
+		d.backingStore.err = nil
+		if n > 1 {
+			d.backingStore.err = errFull
+		}
+	}
+	l := d.open(t)
+	defer l.Close()
+	for _, e := range entryRange(1, 40) {
+		must(t, l.StoreLog(e))
+	}
+	must(t, checkEntries(l, 1, 40))
 }

@@ -332,3 +332,13 @@ func TestATruncatedOrOversizedRecordTokenUseOpIsInvalid(t *testing.T) {
 		}
 	}
 }
+
+// A nearly full disk refuses only ops that grow the state, so access can still be taken away.
+func TestTakingAccessAwayDoesNotCountAsGrowth(t *testing.T) {
+	for action, want := range map[AccountAction]bool{SetUser: true, CreateToken: true, RemoveUser: false, RevokeToken: false} {
+		change := AccountChange{Action: action, User: "ann"}
+		if op := change.Op(); op.Grows() != want {
+			t.Errorf("Grows() of %s = %t, want %t", action, !want, want)
+		}
+	}
+}
