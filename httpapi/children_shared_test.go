@@ -500,3 +500,44 @@ func TestOnlyAPollWithALargeBodyNeedsMemory(t *testing.T) {
 		c.do(hog, "HEAD"+poll+"&limit=3").is(200)
 	})
 }
+
+// The parent is deleted or closed after each of a poll's reads of the state in turn. The poll returns the earlier page or the
+// error, and never a child that was added afterwards.
+func TestASharedPollNeverListsAParentThatWasJustClosed(t *testing.T) {
+	parent := znode.MustPath("/web")
+	for status, op := range map[int]znode.Op{404: znode.DeleteOp(parent), 403: znode.SetACLOp(parent, readableBy("ann"))} {
+		for changeAfter := range int64(5) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRegistry(t)
+				r.startSharing("")
+				r.apply(znode.PutOp(znode.MustPath("/elsewhere"), "")) // This outdates the shared page.
+				var reads atomic.Int64
+				r.afterRead = func() {
+					if reads.Add(1) == changeAfter+1 {
+						r.apply(op)
+						r.register("secret", "")
+					}
+				}
+				if got := r.list("bob", "&wait=0s", ""); got.Code != 200 && got.Code != status || strings.Contains(got.Body.String(), "secret") {
+					t.Errorf("with a %v after read %d, the poll returned %vwant the empty page or %d", op.Kind, changeAfter+1, got, status)
+				}
+			})
+		}
+	}
+}
+
+// A poll that shares its page still checks If-Match, links to the next page, and has the ETag in a 304.
+func TestASharedPollHasTheHeadersOfAListing(t *testing.T) {
+	s := startService(t)
+	const page = listInstances + "&limit=1"
+	other := s.poll(page + "&wait=5m\nIf-None-Match: *")
+	const next = `</v1/children/web?after=a&include=data&limit=1>; rel="next"`
+	plain := s.do(page).has("Link", next)
+	tag := plain.header.Get("ETag")
+	s.do(page+"&wait=0s").has("Link", next).wantBody(plain.body)
+	s.do(page+"&wait=0s\nIf-None-Match: "+tag).is(304).has("ETag", tag).has("Cache-Control", "no-store, no-transform")
+	s.do(page + "&wait=0s\nIf-Match: \"c03.1\"").is(412)
+	s.do(page + "&wait=0s&at=2").is(400)
+	s.do("DELETE /v1/znodes/web?recursive" + basic("ann")).is(204)
+	s.awaitPoll(other)
+}

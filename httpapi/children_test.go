@@ -203,3 +203,13 @@ func TestAListingWithDataAcceptsPreferWaitWithEitherKindOfETag(t *testing.T) {
 	s.do("PUT /v1/znodes/web/new\n\n10.0.0.9:81").is(200)
 	s.awaitPoll(held).is(200)
 }
+
+// A page with contents is filled with readable children, and the last page counts the unreadable ones that follow it.
+func TestTheLastPageOfChildrenCountsTheUnreadableRest(t *testing.T) {
+	s := startService(t)
+	if got := s.do("GET /v1/children/web?include=stat&limit=3").is(200).body; !strings.Contains(got, `"next":"","offset":0,"left_out":1`) {
+		t.Errorf("the page is %s, want no next page and one child left out", got)
+	}
+	s.do(listInstances+",acl").has("ETag", "")
+	s.do(listInstances+",type").has("ETag", "")
+}

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -219,4 +220,163 @@ func TestAnOutsiderCannotUndoAWriteUnderAFormerPolicy(t *testing.T) {
 	undo := fmt.Sprint("POST /v1/revert/app?recursive=true&transaction=", cleared.Transaction)
 	s.do(undo).fails(403, wire.NoAuth)
 	s.do(undo + basic("ann")).is(200)
+}
+
+// A write returns the new ETag if it had a condition on the whole document, or pruned it. A patch never knows that ETag.
+func TestWritesOfAWholeDocumentReturnItsETag(t *testing.T) {
+	s := start(t)
+	s.do(putApp+"\nIf-None-Match: *\n\na: 1").is(200).has("ETag", s.documentTag())
+	s.do(putApp+"\nIf-Match: "+s.documentTag()+"\n\na: 2").is(200).has("ETag", s.documentTag())
+	s.do(putApp+"?prune=true\n\na: 3").is(200).has("ETag", s.documentTag())
+	s.do(putApp+"\nIf-Match: *\n\na: 4").is(200).has("ETag", "")
+	s.do(patchApp("?dry_run=true", "{}", `{"b":1}`)).is(200).has("ETag", "")
+}
+
+func TestDocumentWritesReportTheirOutcome(t *testing.T) {
+	const form = "\nContent-Type: application/x-www-form-urlencoded\n\n"
+	const values = putApp + "?dry_run=true&include=data\n\n"
+	const pruneAll = "PUT /v1/documents/?prune=true"
+	policy := "PUT /v1/policies/app" + basic("root") + aclBody(modelGrants{"ann": "r"})
+	hideB := leaveOthers("/app/b", "w")
+	for _, tt := range []struct {
+		name, request string
+		status        int
+		want          string
+		steps         []string
+	}{
+		{"a key after a hidden one", putApp + "\n\nc: 2", 200, `"change"`, []string{"/app= /app/b= /app/c=1", hideB}},
+		{"a hidden ephemeral", putApp + "?prune=true\n\na: 1", 200, "", []string{"/app=", "PUT /v1/znodes/app/e?mode=ephemeral&acl=world:anyone:w"}},
+		{"a hidden item", putApp + "?lists=children\n\nl: [x]", 403, "", []string{"/app= /app/l= /app/l/0= /app/l/1=", leaveOthers("/app/l/1", "w")}},
+		{"a hidden absence", putApp + "?dry_run=true\n\na: 1", 403, "", []string{policy}},
+		{"a new document in a protected parent", putApp + "/new\n\na: 1", 200, "not inherited", []string{"/app=", leaveOthers("/app", "cr")}},
+		{"a swap that omits a key", putApp + "\nIf-Match: \"d2.1\"\n\nb: 1", 200, "/app/a stays", []string{"/app= /app/a=1"}},
+		{"a value above the limit", putApp + "?dry_run=true\n\na: " + strings.Repeat("x", 101), 413, "", nil},
+		{"a refused dry run with a key", putApp + "?dry_run=true\nIdempotency-Key: k\nIf-Match: *\n\na: 1", 412, "", nil},
+		{"a dry run in an ended session", putApp + "?dry_run=true\nIdempotency-Key: k\nHolt-Session: " + someID('7') + "\n\na: 1", 410, "", nil},
+		{"no change in an ended session", putApp + "\nHolt-Session: " + someID('7') + "\n\na: 1", 410, "", []string{"/app= /app/a=1"}},
+		{"no change with a key", putApp + "\nIdempotency-Key: k\n\na: 1", 200, `"zxid":2,"changes":[]`, []string{"/app= /app/a=1"}},
+		{"an old binary value", values + "a: x", 200, `"old":"/w==","old_type":"string","new":"eA=="`, []string{"/app= /app/a=\xff"}},
+		{"a new binary value", values + "a: !!binary /w==", 200, `"encoding":"base64"`, nil},
+		{"an unknown include", putApp + "?dry_run=true&include=acl\n\na: 1", 400, "include", nil},
+		{"YAML declared as JSON", putApp + withJSON("a: 1"), 400, "", nil},
+		{"a form with one line", putApp + form + "a: 1", 200, "", nil},
+		{"a form with several lines", putApp + form + "a: 1 # comment\nb: 2", 200, "", nil},
+		{"a form with JSON", putApp + form + `{"a":"b # c"}`, 200, "", nil},
+		{"a joined marker", putApp + form + "---a: 1", 400, "joined", nil},
+		{"a joined comment line", putApp + form + "a: 1# comment", 400, "joined", nil},
+		{"a joined trailing comment", putApp + form + "a: 1 #commentb: 2", 400, "joined", nil},
+		{"pruning the root with JSON", pruneAll + withJSON(`{"a":1}`), 200, "remove", []string{"/b="}},
+		{"pruning the root if it exists", pruneAll + "\nIf-Match: *\n\na: 1", 200, "remove", []string{"/b="}},
+		{"pruning the root with its ETag", pruneAll + "\nIf-Match: \"d2.1\"\n\na: 1", 200, "remove", []string{"/b="}},
+		{"a shorter list at the root", "PUT /v1/documents/?lists=children\n\nl: [x]", 200, "remove", []string{"/l= /l/0= /l/1="}},
+		{"a base with a number that is stored as a string", patchApp("", `{"a":1.10}`, `{"a":2}`), 200, "change", []string{"/app= /app/a=1.10"}},
+		{"an invalid base", patchApp("", `"a: ["`, `{"a":1}`), 400, "in the base", nil},
+		{"half a character", patchApp("", "{}", `"a: \ud800"`), 400, "", nil},
+		{"invalid UTF-8", patchApp("", "{}", "\"a: \xff\""), 400, "", nil},
+		{"a patch above 1 MiB", patchApp("", "{}", "{"+strings.Repeat(" ", 1<<20)+"}"), 413, "", nil},
+		{"another patch with the same key", patchApp("\nIdempotency-Key: k", "{}", `{"b":1}`), 422, "", []string{patchApp("\nIdempotency-Key: k", "{}", `{"a":1}`)}},
+		{"a value in place of more keys", patchApp("?dry_run=true", `{"m":{"a":1}}`, `{"m":2}`), 412, "/app/m", []string{"/app= /app/m= /app/m/a=1 /app/m/b=1"}},
+		{"a sequence number", "POST /v1/znodes/app/n-?mode=persistent_sequential", 201, "n-0000000008", []string{putApp + "\n\nn-0000000007: x"}},
+		{"an empty mapping as text", getApp + "?values=text\nPrefer: empty-mappings", 200, `{"m":{}}`, []string{putApp + "\n\nm: {}"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := start(t, withSuperuser, func(c *apitest.Config) { c.MaxDataBytes = 100 })
+			s.client = s.unvalidatedClient() // The validator would decode a form as such.
+			s.playHistory(tt.steps...)
+			if got := s.do(tt.request).is(tt.status).body; !strings.Contains(got, tt.want) {
+				t.Errorf("the response is %s, want it to contain %s", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestADocumentAndItsOldValuesAreLimitedTo4MiB(t *testing.T) {
+	s := start(t)
+	s.commitWrites("/app=")
+	data := strings.Repeat("x", 1<<20)
+	for i := range 5 {
+		s.apply(znode.PutOp(znode.MustPath(fmt.Sprint("/app/", i)), data))
+	}
+	for _, request := range []string{getApp, putApp + "?prune=true&dry_run=true&include=data\n\na: 1"} {
+		if p := s.do(request).fails(413, wire.TooLarge); or(p.Limit, -1) != 4<<20 {
+			t.Errorf("%q reports the limit %d, want 4 MiB", request, or(p.Limit, -1))
+		}
+	}
+}
+
+// A denial does not use up an idempotency key. Any other outcome is replayed, even after the request's session has ended.
+func TestAKeyedDocumentWriteStoresEveryOutcomeExceptADenial(t *testing.T) {
+	s := start(t)
+	s.playHistory("/app=", leaveOthers("/app", "w"))
+	id := s.open().ID
+	write := putApp + "\nIdempotency-Key: k\nHolt-Session: " + id + "\n\na: 1"
+	s.do(write).fails(403, wire.NoAuth)
+	s.playHistory(leaveOthers("/app", "crw"), write, "DELETE /v1/sessions/"+id)
+	s.do(write).is(200).has("Idempotent-Replayed", "true")
+	for _, replayed := range []string{"", "true"} {
+		s.do(putApp+"\nIdempotency-Key: new\nIf-None-Match: *\n\na: 2").is(412).has("Idempotent-Replayed", replayed)
+	}
+}
+
+// A write is planned up to eight times. A prune removes an empty container only in its first plan, so that a busy lock cannot
+// make it fail.
+func TestAnOutdatedDocumentWriteIsPlannedUpToEightTimes(t *testing.T) {
+	for conflicts, want := range map[int]struct{ write, container int }{0: {200, 404}, 7: {200, 200}, 8: {412, 200}} {
+		rivals := make(chan znode.Op, conflicts)
+		withRivals := func(c *apitest.Config) { c.Proposer = rivalProposer{c.Proposer.(*apitest.Node), rivals} }
+		withClients(t, withRivals, func(c *testClients) {
+			c.do(modest, "PUT /v1/znodes/app/lock?mode=container&parents=true").is(201)
+			for range conflicts {
+				rivals <- znode.PutOp(znode.MustPath("/app/a"), "rival")
+			}
+			c.do(modest, putApp+"?prune=true\n\na: 1").inCase("%d conflicts", conflicts).is(want.write)
+			c.do(modest, "GET /v1/znodes/app/lock").inCase("%d conflicts", conflicts).is(want.container)
+		})
+	}
+}
+
+// rulesReader simulates a member and a leader that are at the given cluster versions.
+type rulesReader struct {
+	*apitest.Node
+	member, leader znode.Rules
+}
+
+func (r rulesReader) State() (*znode.State, error) { return r.stateWith(r.member) }
+
+func (r rulesReader) Linearizable(context.Context) (*znode.State, error) {
+	return r.stateWith(r.leader)
+}
+
+func (r rulesReader) stateWith(rules znode.Rules) (*znode.State, error) {
+	current, err := r.Node.State()
+	state := *current
+	state.Rules = rules
+	return &state, err
+}
+
+func startAtRules(t *testing.T, member, leader znode.Rules) *server {
+	return start(t, func(c *apitest.Config) { c.Reader = rulesReader{c.Reader.(*apitest.Node), member, leader} })
+}
+
+// Before cluster version 13, a write drops a type and warns about it. A member that merely lags keeps the type.
+func TestTypesAreDroppedOnlyBeforeVersion13(t *testing.T) {
+	for leader, want := range map[znode.Rules]string{znode.Version12Rules: `{"a":1,"b":1}`, znode.Version13Rules: `{"a":"1","b":"1"}`} {
+		s := startAtRules(t, znode.Version12Rules, leader)
+		for _, write := range []string{putApp + "?values=typed\n\na: '1'", put("/app/b", `{"path":"/b","data":"1","stat":{"type":"string"}}`)} {
+			if got := s.do(write).is(200).body; strings.Contains(got, "version 13") != (leader == znode.Version12Rules) {
+				t.Errorf("at version %d, %q returned %s, want a warning only before version 13", command.VersionOf(leader), write, got)
+			}
+		}
+		s.do(getApp).wantBody(want + "\n")
+	}
+}
+
+func TestConditionsOnADocumentNeedVersion12(t *testing.T) {
+	for rules, status := range map[znode.Rules]int{znode.Version11Rules: 503, znode.Version12Rules: 200} {
+		s := startAtRules(t, rules, rules)
+		if tag := s.do(putApp + "?prune=true\n\na: 1").is(200).header.Get("ETag"); (tag != "") != (status == 200) {
+			t.Errorf("at version %d, a prune returned the ETag %q, want one only from version 12", command.VersionOf(rules), tag)
+		}
+		s.do(putApp + "\nIf-Match: " + s.documentTag() + "\n\na: 2").is(status)
+	}
 }

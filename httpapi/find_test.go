@@ -46,6 +46,8 @@ func TestFindMatchesNamesAndData(t *testing.T) {
 		"/v1/find?text=" + url.QueryEscape(`" \ é 😀`):  `/app/q="quoted" \ é 😀`,
 		"/v1/find/app?text=one&after=/app":             "",
 		"/v1/find/app?text=one":                        "/app=one",
+		"/v1/find?text=app&limit=1":                    "/app",
+		"/v1/find?text=" + strings.Repeat("x", 256):    "",
 		"/v1/find?text=nothing+like+it":                "",
 		"/v1/find/app/box?text=x&in=name,data&limit=1": "/app/box",
 		"/v1/find/app/box?text=x&in=data,name&limit=1": "/app/box",

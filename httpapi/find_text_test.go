@@ -51,7 +51,7 @@ func TestSearchIgnoresCaseBeyondASCII(t *testing.T) {
 }
 
 func TestExcerptsAreCutBetweenCharacters(t *testing.T) {
-	for _, pad := range []string{"é", "x", "😀", "xé"} {
+	for _, pad := range []string{"é", "x", "😀", "xé", "€😀"} {
 		data := strings.Repeat(pad, 150) + "here" + strings.Repeat(pad, 150)
 		got := excerpt(data, strings.Index(data, "here"), 4)
 		if !utf8.ValidString(got) || strings.Contains(got, "\uFFFD") || !strings.Contains(got, "here") || len(got) < 150 || len(got) > 164 {

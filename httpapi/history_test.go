@@ -335,6 +335,7 @@ func TestARevertThatCannotSucceedWritesNothing(t *testing.T) {
 	}
 	strict := startWithHistory(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	strict.do("POST /v1/revert?to=0").fails(428, wire.PreconditionRequired)
+	strict.do("POST /v1/revert?to=0&dry_run=true").is(200)
 	strict.do("POST /v1/revert?to=0&unchanged_since=0").is(200)
 }
 
@@ -456,7 +457,7 @@ func TestUndoKeepsOtherWrites(t *testing.T) {
 func TestUndoWritesNothingAfterAConflict(t *testing.T) {
 	for later, want := range map[string]wire.Code{
 		"/set=3": wire.BadVersion, "/set=1": wire.BadVersion, "/set": wire.BadVersion, "/added=3": wire.BadVersion,
-		"/dir/removed=3": wire.BadVersion, "/dir": wire.NoNode,
+		"/dir/removed=3": wire.BadVersion, "/dir/removed=1": wire.BadVersion, "/dir": wire.NoNode,
 	} {
 		s := startWithHistory(t)
 		s.commitWrites("/set=1 /dir= /dir/removed=1")
@@ -544,4 +545,124 @@ func TestRevertsWithGapsInTheHistory(t *testing.T) {
 	s.wantRevert("?to=1&recursive=true&partial=true", "[{delete /added} {create /dir} {create /dir/leaf} {set /key} {create /q/kept}] "+
 		"[{/busy unknown_version} {/dir unknown_version} {/erased unknown_version} {/q unknown_children} "+reused)
 	s.do("GET /v1/znodes/dir").is(200).wantBody("")
+}
+
+// Every listing with ACLs shows password hashes only to a caller with the admin permission.
+func TestListingsShowPasswordHashesOnlyToAdmins(t *testing.T) {
+	s := startWithHistory(t)
+	s.playHistory("/a=", leaveOthers("/a", "r"))
+	for _, target := range []string{"history/a?include=acl", "children?include=acl", "children?include=data,acl", "tree?include=acl"} {
+		for user, want := range map[string]bool{"ann": true, "": false} {
+			if got := s.do("GET /v1/" + target + loginOf(user)).is(200).body; strings.Contains(got, acl.DigestOf("ann", "ann").Name) != want {
+				t.Errorf("GET /v1/%s by %q returned %s, want the hash to be visible = %t", target, user, got, want)
+			}
+		}
+	}
+}
+
+func TestHistoryListsExactlyTheSelectedAndReadableChanges(t *testing.T) {
+	closeA, openA := leaveOthers("/a", "cdwa"), leaveOthers("/a", "cdrwa")
+	for _, tt := range []struct {
+		name, target, want string
+		steps              []string
+	}{
+		{"no children", "/a", "1 create /a", []string{"/a= /a/b=", "/a/b"}},
+		{"only the last deletion", "?deleted=true", "3 delete /a", []string{"/a=1 /a", "/a=2", "/a", "DELETE /v1/history/a"}},
+		{"a parent that was closed for a while", "/a?recursive=true", "3 set_acl /a, 1 create /a, 1 create /a/b", []string{"/a= /a/b=", closeA, openA}},
+		{"the successor of a closed parent", "/a?deleted=true", "4 delete /a/c", []string{"/a= /a/b=", closeA, "/a/b /a", "/a= /a/c= /a/c"}},
+		{"a later page", "?recursive=true&limit=1&before=1/a", "1 create /b", []string{"/a= /b= /c=", "/d="}},
+		{"the newest of many", "?recursive=true&limit=1", "2 create /z", []string{numberedWrites("/", 2100, ""), "/z="}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := startWithHistory(t)
+			s.playHistory(tt.steps...)
+			s.wantChanges(tt.target, tt.want)
+		})
+	}
+}
+
+// A policy hides whether a znode has ever existed, and the last ACL of a deleted znode still protects its history.
+func TestTheHistoryOfAnUnreadablePathIsDenied(t *testing.T) {
+	s := startWithHistory(t, withSuperuser)
+	s.playHistory("/team= /closed=", leaveOthers("/closed", "w"), "PUT /v1/znodes/private?acl=world:anyone:w", "/closed /private")
+	s.setPolicy("/team", modelGrants{"ann": "r"})
+	for _, target := range []string{"history/team", "history/team/never", "znodes/team/never?at=1", "history/private", "history/closed?recursive=true"} {
+		s.do("GET /v1/"+target).fails(403, wire.NoAuth)
+	}
+}
+
+// Removing a policy opens the values that are current then. Those that were replaced or deleted under it stay closed.
+func TestARemovedPolicyStillProtectsTheValuesThatEndedUnderIt(t *testing.T) {
+	s := startWithHistory(t, withSuperuser)
+	s.playHistory("/t=", "PUT /v1/znodes/t/early?mode=ephemeral", "/t/early")
+	s.setPolicy("/t", modelGrants{"": "cdw"})
+	s.playHistory("/t/replaced=secret /t/secret=1 /t/kept=current /t/later=outlasting", // zxid 6
+		"PUT /v1/znodes/t/alive?mode=ephemeral", "/t/replaced=public /t/secret", "DELETE /v1/policies/t"+basic("root"), "/t/later=2 /t/end=")
+	for name, status := range map[string]int{"replaced": 403, "secret": 403, "kept": 200, "later": 200} {
+		s.do("GET /v1/znodes/t/" + name + "?at=6").is(status)
+		s.do("POST /v1/revert/t/" + name + "?to=6&dry_run=true").is(status)
+	}
+	stream := s.follow("/v1/watch/t?recursive=true&since=0&include=data", "", func() {}, "/t/end")
+	for _, got := range []string{s.changes("/t?recursive=true&include=data"), s.do("GET /v1/tree/t?at=6&include=data").body, stream} {
+		if strings.Contains(got, "secret") || !strings.Contains(got, "current") || !strings.Contains(got, "outlasting") {
+			t.Errorf("an outsider read %s, want only the values that outlasted the policy", got)
+		}
+	}
+	if !strings.Contains(stream, "/t/early") || !strings.Contains(stream, "/t/alive") {
+		t.Errorf("the stream is %s, want the ephemerals that preceded or outlasted the policy", stream)
+	}
+}
+
+func TestAPageOfTheHistoryEndsAfter4MiBOfData(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		c.SetSettings(znode.Settings{HistoryBytes: 64 << 20})
+		write := znode.PutOp(znode.MustPath("/a"), strings.Repeat("x", 1<<20))
+		for range 5 {
+			c.apply(write)
+		}
+		for query, want := range map[string]int{"acl": 5, "type": 4, "data": 4, "data&max_data=2000000": 4, "data&max_data=1": 5} {
+			if got := strings.Count(c.do(modest, "GET /v1/history/a?include="+query).is(200).body, `"op"`); got != want {
+				c.t.Errorf("the page with include=%s has %d changes, want %d", query, got, want)
+			}
+		}
+	})
+}
+
+// A lagging member catches up before it reads a past state that it may lack. It needs no quorum for an earlier one.
+func TestALaggingMemberReadsTheRightPast(t *testing.T) {
+	s := startWithHistory(t)
+	s.SetTime(1000)
+	s.commitWrites("/a=one")
+	s.SetTime(2000)
+	s.commitWrites("/a=two")
+	old := s.state()
+	s.commitWrites("/a=three")
+	s.Fail(apitest.Faults{Old: old})
+	const at = "GET /v1/znodes/a?at="
+	s.do(at + "3").wantBody("three")
+	s.do(at + "1970-01-01T00:00:02Z").wantBody("three")
+	s.do(at+"1\nHolt-Zxid: 3").has("Holt-Zxid", "3")
+	for _, target := range []string{"history/a?", "documents/a?", "find?text=a&"} {
+		s.do("GET /v1/"+target+"consistency=linearizable").has("Holt-Zxid", "3")
+	}
+	s.do("POST /v1/revert/a?to=1").has("Holt-Zxid", "4")
+	s.do("DELETE /v1/history/a").has("Holt-Zxid", "5")
+	s.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
+	s.do(at + "1970-01-01T00:00:01Z").wantBody("one")
+	s.do(at+"0").fails(404, wire.NoNode)
+}
+
+func TestATimeAtWhichTheClocksWereWrongSelectsNoState(t *testing.T) {
+	const hour = 3_600_000
+	m := znode.NewMachine()
+	m.SetRules(znode.NewestRules)
+	m.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+	for _, now := range []int64{10 * hour, 2 * hour, 11 * hour} {
+		m.CorrectTime(now)
+		m.Advance(now, 1)
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/a"), "")}})
+	}
+	s := start(t)
+	s.Fail(apitest.Faults{Old: m.State()})
+	s.do("GET /v1/znodes/a?at=1970-01-01T10:00:00Z").fails(410, wire.HistoryExpired)
 }

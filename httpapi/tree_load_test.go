@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
@@ -183,7 +184,8 @@ func TestImportStopsAtAnInvalidLine(t *testing.T) {
 		"a repeated root":                {leaf("/a", ""), 400, wire.BadArguments, "/a is not below /a"},
 		"before its parent":              {leaf("/a/c/d", ""), 400, wire.BadArguments, "parent"},
 		"too much data":                  {leaf("/a/b", strings.Repeat("x", 1001)), 413, wire.TooLarge, "line 2: "},
-		"a line too long":                {long, 413, wire.TooLarge, "line 2: "},
+		"a line too long":                {long, 413, wire.TooLarge, "the line has more than"},
+		"too many values":                {`{"stat":[` + strings.Repeat("0,", 1<<19) + "0]}", 413, wire.TooLarge, "values"},
 		"an empty object":                {`{}`, 400, wire.BadArguments, "line 2: "},
 		"a path too deep":                {leaf("/a"+strings.Repeat("/b", 128), ""), 400, wire.BadArguments, "line 2: "},
 	} {
@@ -397,4 +399,125 @@ func TestImportFindsParentsBeyondTheRememberedLines(t *testing.T) {
 		}
 	}
 	s.do(put("/x", append(lines, leaf("/missing/late", ""))...)).fails(404, wire.NoNode)
+}
+
+// numberedLeaves returns the import lines of /a and of n children.
+func numberedLeaves(n int, name, data string) []string {
+	lines := []string{leaf("/a", "")}
+	for i := range n {
+		lines = append(lines, fmt.Sprintf(`{"path":"/a/%s%d","data":"%s"}`, name, i, data))
+	}
+	return lines
+}
+
+func TestABatchOfAnImportHasAtMost256OpsOr512KiB(t *testing.T) {
+	for name, lines := range map[string][]string{
+		"ops":   numberedLeaves(256, "", ""),
+		"data":  numberedLeaves(2, "", strings.Repeat("x", 300_000)),
+		"paths": numberedLeaves(9, strings.Repeat("n", 60_000), ""),
+	} {
+		a := start(t).do(put("/a", lines...)).is(200)
+		if got := read[wire.TreeLoaded](a); got.Zxid != 2 || got.SkippedPaths == nil {
+			t.Errorf("the import of many %s returned %s, want two transactions and an empty list of skipped paths", name, a.body)
+		}
+	}
+}
+
+func TestAnImportSkipsAnyNumberOfLinesBelowAnExistingEphemeral(t *testing.T) {
+	s := start(t)
+	s.playHistory("PUT /v1/znodes/a?mode=ephemeral")
+	if l := s.do(put("/a", numberedLeaves(300, "", "")...)).wantImportCounts("0 0 0 1 300 301"); len(l.SkippedPaths) != 100 {
+		t.Errorf("the import listed %d skipped paths, want 100", len(l.SkippedPaths))
+	}
+}
+
+// An import restores sequence counters exactly, even if lines are repeated, or if there are too many counters to keep in memory.
+func TestAnImportRestoresEverySequenceCounter(t *testing.T) {
+	counter := func(path string, n int) string { return fmt.Sprintf(`{"path":"%s","data":"","created":%d}`, path, n) }
+	many := []string{counter("/a", 50)}
+	for i := range 40 {
+		many = append(many, counter(fmt.Sprint("/a/", strings.Repeat("n", 60_000), i), 1))
+	}
+	for name, lines := range map[string][]string{
+		"a repeated child":  append([]string{counter("/a", 50)}, slices.Repeat([]string{leaf("/a/b", "")}, 50)...),
+		"a repeated parent": {counter("/a", 40), counter("/a", 50), counter("/a", 30)},
+		"many counters":     many,
+	} {
+		withClients(t, nil, func(c *testClients) {
+			c.do(modest, put("", append([]string{counter("/", 1)}, lines...)...)).is(200)
+			c.do(modest, "POST /v1/znodes/a/n?mode=persistent_sequential").inCase("after %s", name).has("Location", "/v1/znodes/a/n0000000050")
+		})
+	}
+}
+
+// Even after more lines than an import remembers, a missing parent is an error, whether or not the caller may read its path.
+func TestALongImportStillNoticesAMissingParent(t *testing.T) {
+	tier.Slow(t)
+	s := start(t, withSuperuser)
+	s.client = s.unvalidatedClient()
+	s.setPolicy("/unreadable", modelGrants{"": "cw"})
+	lines := []string{leaf("/", "")}
+	for i := range 200_000 {
+		lines = append(lines, fmt.Sprintf(`{"path":"/%d","mode":"ephemeral","data":""}`, i))
+	}
+	lines = append(lines, leaf("/a", ""), leaf("/b", ""), leaf("/a/late", ""), leaf("/missing-sibling", ""), leaf("/missing/late", ""))
+	for _, target := range []string{"/readable", "/unreadable"} {
+		if p := s.do(put(target, lines...)).fails(404, wire.NoNode); p.Path != target+"/missing" {
+			t.Errorf("the import at %s reports that %s is missing, want %[1]s/missing", target, p.Path)
+		}
+	}
+}
+
+// A dry run reads the znodes that an import would load, and rejects the same lines.
+func TestTreeReaderAgreesWithAnImport(t *testing.T) {
+	s := start(t)
+	for _, fields := range []string{`"mode":"eternal"`, `"stat":{"type":"int"}`} {
+		body := `{"path":"/a","data":"x","acl":[` + everyone + "]}\n" + `{"path":"/a/e","data":"","mode":"ephemeral"}` + "\n" + `{"path":"/a/b","data":"",` + fields + "}"
+		reader := httpapi.NewTreeReader(strings.NewReader(body), znode.MustPath("/x"), 100)
+		for _, want := range []string{"/x x 1 false", "/x/e  0 true"} {
+			if n, err := reader.Next(); err != nil || fmt.Sprintf("%s %s %d %t", n.Path, n.Data, len(n.ACL), n.Skipped) != want {
+				t.Fatalf("Next() = %+v, %v, want the path, data, ACL entries and skipping %q", n, err, want)
+			}
+		}
+		_, err := reader.Next()
+		got, ok := httpapi.ProblemOf(err)
+		if want := read[wire.Problem](s.do(put("/x", body)).is(400)); !ok || got.Detail+"; the preceding lines were loaded" != want.Detail {
+			t.Errorf("with %s, Next() = %v, want the reason in %q", fields, err, want.Detail)
+		}
+	}
+}
+
+func TestAnImportReportsABrokenUpload(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		body := &truncatedBody{strings.NewReader(leaf("/a", "") + "\n\n" + leaf("/a/b", ""))}
+		p := c.begin(modest, put("/a"), body).wait().fails(400, wire.BadArguments)
+		if or(p.Line, -1) != 3 || !strings.Contains(p.Detail, "interrupted") {
+			c.t.Errorf("the import failed at line %d with %q, want an interruption at line 3", or(p.Line, -1), p.Detail)
+		}
+	})
+}
+
+func TestAnImportWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		c.Fail(apitest.Faults{NoLeader: true, Propose: command.ErrNoLeader})
+		began := time.Now()
+		c.do(modest, put("/a\nPrefer: timeout-ms=5000", leaf("/a", ""))).fails(503, wire.NoLeader)
+		if took := time.Since(began); took > 5*time.Second {
+			c.t.Errorf("the refusal took %v, want at most 5s", took)
+		}
+	})
+}
+
+// An import with preserve=true loads nothing unless it has raised the zxid above those of its source.
+func TestAnImportFailsIfItCannotRaiseTheZxid(t *testing.T) {
+	proposer := &interceptedProposer{}
+	proposer.before = func() error {
+		proposer.before = func() error { return nil }
+		return command.ErrDiskFull
+	}
+	s := start(t, withSuperuser, func(c *apitest.Config) { proposer.Proposer, c.Proposer = c.Proposer, proposer })
+	request := put("/a?preserve=true"+basic("root"), `{"path":"/a","mode":"persistent","stat":{"version":7,"czxid":900},"data":""}`)
+	s.do(request).fails(507, wire.DiskFull)
+	s.do(request).wantImportCounts("1 0 0 0 0 1")
+	s.do("GET /v1/znodes/a").has("Znode-Version", "7")
 }

@@ -7,11 +7,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
@@ -120,6 +123,7 @@ func TestTreeCountReportsDescendantsAndBytes(t *testing.T) {
 		"GET /v1/tree/app/q?count=true&depth=1":  `{"path":"/app/q","descendants":2,"bytes":19}`,
 		"GET /v1/tree/app/ttl?count=true":        `{"path":"/app/ttl","descendants":0,"bytes":0}`,
 		"GET /v1/tree?count=true&depth=1":        `{"path":"/","descendants":2,"bytes":3}`,
+		"GET /v1/tree?count=true&depth=0":        `{"path":"/","descendants":0,"bytes":0}`,
 		"GET /v1/tree/app?count=false&depth=0":   "",
 		"HEAD /v1/tree/app?count=true&depth=100": "",
 	} {
@@ -305,4 +309,64 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 		_ = c.Close()
 	}
 	eventually(t, "a new export is admitted", func() bool { return s.do("GET /v1/tree/app?depth=0").status == 200 })
+}
+
+// The trailers of an export count its znodes, the unreadable ones, and the ACLs without their hashes. A count of the whole
+// tree omits the unreadable znodes too.
+func TestAnExportCountsWhatItWithholds(t *testing.T) {
+	s := start(t)
+	s.playHistory("/masked= /hidden=secret", leaveOthers("/masked", "r"), leaveOthers("/hidden", "w"), "PUT /v1/znodes/plain?acl=world:anyone:r")
+	for include, want := range map[string]string{"acl": "[3] [1] [1]", "data": "[3] [1] [0]"} {
+		res, err := s.client.Get("http://" + s.addr + "/v1/tree?include=" + include) // This client reads the whole body.
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		if got := fmt.Sprint(res.Trailer["Holt-Znodes"], res.Trailer["Holt-Left-Out"], res.Trailer["Holt-Masked"]); got != want {
+			t.Errorf("with include=%s, the trailers count %s znodes, left out and masked, want %s", include, got, want)
+		}
+	}
+	s.do("GET /v1/tree?count=true").wantBody(`{"path":"/","descendants":2,"bytes":0}` + "\n")
+	s.do("GET /v1/tree?depth=128").is(200).has("Cache-Control", "no-store, no-transform").has("X-Content-Type-Options", "nosniff")
+}
+
+// exportLink is a client that reads a burst at once, and then a fixed number of bytes per second.
+type exportLink struct {
+	slowLink
+	burst, rate int
+}
+
+func (l *exportLink) Write(b []byte) (int, error) {
+	l.burst -= len(b)
+	if l.burst >= 0 {
+		return len(b), nil
+	}
+	needed := time.Duration(len(b)) * time.Second / time.Duration(l.rate)
+	if left := time.Until(l.deadline); !l.deadline.IsZero() && left < needed {
+		time.Sleep(left)
+		return 0, os.ErrDeadlineExceeded
+	}
+	time.Sleep(needed)
+	return len(b), nil
+}
+
+// An export may take any time at the minimum rate. A slower client is disconnected, even if it was fast at first.
+func TestAnExportLastsOnlyAtTheMinimumRate(t *testing.T) {
+	for _, tt := range []struct {
+		burst, rate int
+		aborted     bool
+	}{{0, httpapi.MinTreeRate, false}, {0, httpapi.MinTreeRate / 4, true}, {1 << 20, 1, true}} {
+		withClients(t, nil, func(c *testClients) {
+			createChildren(c.server, 20, 100_000)
+			began := time.Now()
+			defer func() {
+				aborted := recover() != nil
+				if took := time.Since(began); aborted != tt.aborted || aborted && took > httpapi.DefaultAnswerTimeout*3/2 {
+					c.t.Errorf("for the client %+v, the export ended after %v with aborted = %t", tt, took, aborted)
+				}
+			}()
+			link := &exportLink{slowLink{ResponseRecorder: httptest.NewRecorder()}, tt.burst, tt.rate}
+			c.api.Handler().ServeHTTP(link, httptest.NewRequest("GET", "http://localhost/v1/tree?include=data", nil))
+		})
+	}
 }

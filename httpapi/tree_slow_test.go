@@ -1,15 +1,23 @@
 package httpapi_test
 
 import (
+	"context"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )
 
@@ -128,4 +136,126 @@ func TestExportAndImportWorkOverHTTP2(t *testing.T) {
 	r, w := io.Pipe()
 	go func() { _, _ = io.WriteString(w, leaf("/a", "")+"\n") }()
 	do("PUT", "/v1/tree/slow", r).fails(400, wire.BadArguments)
+}
+
+// pipedResponse applies the deadlines of a request to a pipe, and writes the body of a GET there.
+type pipedResponse struct {
+	*httptest.ResponseRecorder
+	net.Conn
+	body io.Writer
+}
+
+func (p pipedResponse) Write(b []byte) (int, error) { return p.body.Write(b) }
+
+// beginOverPipe starts a PUT that reads its body from the returned connection, or a GET that writes its response there.
+func (c *testClients) beginOverPipe(method, target string) (net.Conn, *pendingCall) {
+	client, member := net.Pipe()
+	context.AfterFunc(c.ctx, func() { _ = client.Close() })
+	call := &pendingCall{ResponseRecorder: httptest.NewRecorder(), t: c.t, request: method + " " + target, done: make(chan struct{})}
+	w := pipedResponse{call.ResponseRecorder, member, member}
+	var body io.Reader
+	if method == http.MethodPut {
+		body = member
+		w.body = call
+	}
+	c.handlers.Go(func() {
+		defer close(call.done)
+		defer member.Close()
+		defer func() {
+			if cause := recover(); cause != nil && cause != http.ErrAbortHandler {
+				panic(cause)
+			}
+		}()
+		c.api.Handler().ServeHTTP(w, httptest.NewRequest(method, "http://localhost"+target, body))
+	})
+	synctest.Wait()
+	return client, call
+}
+
+// An import needs 1 KiB in every 30 seconds, not counting the time in which it waits for the cluster.
+func TestAnImportLastsOnlyAtTheMinimumRate(t *testing.T) {
+	for _, tt := range []struct {
+		bytes    int
+		election time.Duration
+		status   int
+	}{{1024, 0, 200}, {100, 0, 400}, {1024, 20 * time.Second, 200}} {
+		withClients(t, nil, func(c *testClients) {
+			c.Fail(apitest.Faults{Propose: command.ErrNoLeader})
+			upload, call := c.beginOverPipe("PUT", "/v1/tree/a")
+			fmt.Fprintln(upload, strings.Join(numberedLeaves(2*httpapi.MaxLoadOps-1, "", ""), "\n"))
+			fmt.Fprintln(upload, leaf("/a/third-batch", ""))
+			time.Sleep(tt.election)
+			c.Fail(apitest.Faults{})
+			for range 4 {
+				time.Sleep(20 * time.Second)
+				fmt.Fprint(upload, strings.Repeat("\n", tt.bytes))
+			}
+			_ = upload.Close()
+			call.wait().inCase("%+v", tt).is(tt.status)
+		})
+	}
+}
+
+// A shutdown ends an import that waits for its body at once, and the error counts the batches that were loaded.
+func TestShutdownInterruptsAWaitingImport(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		upload, call := c.beginOverPipe("PUT", "/v1/tree/a")
+		fmt.Fprintln(upload, strings.Join(numberedLeaves(300, "", ""), "\n"))
+		synctest.Wait()
+		began := time.Now()
+		c.api.EndStreams()
+		if p := call.wait().fails(503, wire.ShuttingDown); time.Since(began) > 0 || or(p.Line, -1) != 302 || p.Loaded.Made != httpapi.MaxLoadOps {
+			c.t.Errorf("after %v, the import returned %s, want line 302 and one batch at once", time.Since(began), marshal(p))
+		}
+	})
+}
+
+func TestStalledExportsAndSearchesKeepOnlyAFewOldStates(t *testing.T) {
+	tier.Slow(t)
+	data := strings.Repeat("x", 1<<20)
+	for _, target := range []string{"/v1/tree", "/v1/find?text=1&in=name"} {
+		withClients(t, nil, func(c *testClients) {
+			var calls []*pendingCall
+			for range 8 {
+				for i := range 16 {
+					c.apply(znode.PutOp(znode.MustPath(fmt.Sprint("/", i)), data))
+				}
+				_, call := c.beginOverPipe("GET", target)
+				calls = append(calls, call)
+			}
+			if oldest, newest := calls[0].finished(), calls[7].finished(); !oldest || newest {
+				c.t.Errorf("the oldest reader of %s was disconnected: %t, and the newest: %t, want only the oldest", target, oldest, newest)
+			}
+		})
+	}
+}
+
+// A search sends its first matches before it has finished.
+func TestASearchStreamsItsMatches(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		createChildren(c.server, 2, 100_000)
+		response, call := c.beginOverPipe("GET", "/v1/find?text=app")
+		first := make([]byte, 4096)
+		n, _ := response.Read(first)
+		synctest.Wait()
+		if got := string(first[:n]); !strings.Contains(got, "/app") || strings.Contains(got, "looked") || !call.Flushed {
+			c.t.Errorf("the first part is %q (flushed: %t), want the match to be sent without the end line", got, call.Flushed)
+		}
+	})
+}
+
+// An import does not keep all sequence counters in memory until its body ends.
+func TestALongImportRestoresCountersAsItGoes(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		prefix := "/a/" + strings.Repeat("n", 60_000)
+		upload, _ := c.beginOverPipe("PUT", "/v1/tree/a")
+		fmt.Fprintln(upload, leaf("/a", ""))
+		for i := range 40 {
+			fmt.Fprintf(upload, `{"path":"%s%d","data":"","created":7}`+"\n", prefix, i)
+		}
+		synctest.Wait()
+		if got := c.state().Tree.Get(znode.MustPath(prefix + "0")).Created(); got != 7 {
+			c.t.Errorf("during the import, the counter of the first child is %d, want 7", got)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 )
 
 func txn(ops ...string) string {
@@ -226,4 +227,49 @@ func TestPutOpCreatesOrReplaces(t *testing.T) {
 		}
 	}
 	s.do("GET /v1/znodes/a/b").wantBody("one")
+}
+
+// The result of a put says whether the ACL and the mode that it was given are in effect.
+func TestPutOpReportsWhetherItsOptionsApply(t *testing.T) {
+	const withACL, withTTL = `"acl":[` + everyone + `]`, `"mode":"persistent_with_ttl","ttl_ms":`
+	s := start(t)
+	for _, tt := range []struct{ path, options, want string }{
+		{"/a", withACL, `"acl_applied":true`},
+		{"/a", withACL, `"acl_applied":false`},
+		{"/a", `"mode":"container"`, `"mode_applied":false`},
+		{"/b", withTTL + "1000", `"mode_applied":true`},
+		{"/b", withTTL + "2000", `"mode_applied":false`},
+	} {
+		if a := s.do(txn(`{"op":"put","data":"","path":"` + tt.path + `",` + tt.options + `}`)).is(200); !strings.Contains(a.body, tt.want) {
+			t.Errorf("%s returned %s, want %s", a.request, a.body, tt.want)
+		}
+	}
+}
+
+// An op is rejected if a part of its condition or of its options would have to be ignored.
+func TestAnOpWithAnUnusableFieldIsRejected(t *testing.T) {
+	const check = `{"op":"check","path":"/","document":`
+	s := start(t)
+	for _, op := range []string{
+		check + `"d1.0","absent":true}`, check + `"d1.0","version":7}`, check + `"d1.0","czxid":7}`, check + `"0.1"}`, check + `"\"d1.0\", \"d2.1\""}`,
+		`{"op":"put","path":"/a","data":"","ttl_ms":0}`, `{"op":"create","path":"a"}`,
+	} {
+		if p := s.do(txn(op)).fails(400, wire.BadArguments); !strings.HasPrefix(p.Detail, "op 0: ") {
+			t.Errorf("the detail for %s is %q, want it to name op 0", op, p.Detail)
+		}
+	}
+}
+
+func TestACzxidWithoutAVersionNeedsClusterVersion3(t *testing.T) {
+	s := startAtRules(t, znode.Version2Rules, znode.Version2Rules)
+	s.commitWrites("/a=")
+	for _, condition := range []string{`"czxid":1`, `"czxid":1,"version":-1`} {
+		s.do(txn(`{"op":"check","path":"/a",`+condition+`}`)).fails(503, wire.Behind)
+	}
+}
+
+func TestASequentialCreateOpNeedsNoName(t *testing.T) {
+	s := start(t)
+	s.do(txn(`{"op":"create","path":"/q/","mode":"persistent_sequential","parents":true}`)).is(200)
+	s.do("GET /v1/znodes/q/0000000000").is(200)
 }

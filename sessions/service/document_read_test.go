@@ -54,3 +54,39 @@ func TestReadersShareADocumentButAreAuthorizedSeparately(t *testing.T) {
 		runtime.KeepAlive(first)
 	}
 }
+
+// A reader returns the current body, even if an earlier caller has read an older document, only the tag, or a document that a
+// restore has replaced.
+func TestASharedReaderReturnsTheCurrentBody(t *testing.T) {
+	write := func(m *znode.Machine, value string) *znode.Machine {
+		m.SetRules(znode.NewestRules)
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/key"), value)}})
+		return m
+	}
+	for name, tt := range map[string]struct {
+		first   string
+		onlyTag bool
+		change  func(*znode.Machine)
+	}{
+		"a write":   {"old", false, func(m *znode.Machine) { write(m, "new") }},
+		"a restore": {"old", false, func(m *znode.Machine) { m.Restore(write(znode.NewMachine(), "new").State()) }},
+		"a 304":     {"new", true, func(*znode.Machine) {}},
+	} {
+		m := write(znode.NewMachine(), tt.first)
+		reader := new(Service).OpenDocument(znode.Root, document.Format{})
+		read := func(onlyTag bool) *Document {
+			d, err := reader.Read(newView(m.State(), &Caller{}), m.Zxid(), func(znode.DocumentTag) bool { return onlyTag })
+			if err != nil {
+				t.Fatalf("Read() around %s = %v, want success", name, err)
+			}
+			return d
+		}
+		first := read(tt.onlyTag)
+		tt.change(m)
+		if got, want := string(read(false).Body), `{"key":"new"}`+"\n"; got != want {
+			t.Errorf("after %s, the body is %q, want %q", name, got, want)
+		}
+		runtime.KeepAlive(first)
+		reader.Close()
+	}
+}
