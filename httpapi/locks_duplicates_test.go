@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
@@ -98,4 +99,60 @@ func TestKeyedAcquisitionIsNotRepeatedAfterRelease(t *testing.T) {
 	if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 1 {
 		t.Errorf("after the rejected acquisitions, the lock is %+v, want only ann's entry", l)
 	}
+}
+
+// A later entry has the same name as a released one if the lock was recreated. Duplicates of the first acquisition and
+// release neither get that entry nor delete any, but a new release deletes it even on a member that still has the old one.
+func TestAnEntryIsNotMistakenForAnEarlierOneOfTheSameName(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	acquire := "POST /v1/locks/a\nIdempotency-Key: acquire" + as(o)
+	release := "DELETE /v1/locks/a\nIdempotency-Key: release" + as(o)
+	s.do(acquire).is(200)
+	stale, _ := s.State()
+	s.do(release).is(204)
+	s.do("DELETE /v1/znodes/a").is(204)
+	s.lock(o, "a")
+	s.join(o, "/a/lock-", "")
+	s.do(acquire).fails(404, wire.NoNode)
+	s.do(release).is(204)
+	if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 2 {
+		t.Errorf("after the duplicates, the lock is %+v, want both later entries", l)
+	}
+	s.Fail(apitest.Faults{Old: stale})
+	s.do("DELETE /v1/locks/a" + as(o)).is(204)
+}
+
+func TestADelayedReleaseSparesAnEntryOfTheSameName(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		o := s.open()
+		held := s.lock(o, "a")
+		s.beforeNextWrite(func() {
+			s.apply(znode.DeleteTreeOp(znode.MustPath("/a")))
+			held = s.lock(o, "a")
+		})
+		s.do("DELETE /v1/locks/a\nIdempotency-Key: k"+as(o)).fails(404, wire.NoNode)
+		s.requireHolder(held)
+	})
+}
+
+// A repeated acquisition writes nothing, so its lease must come from the leader. It still renews a waiter's session.
+func TestARepeatedAcquisitionRenewsItsSessionAndReportsTheLeadersLease(t *testing.T) {
+	shortLeases := func(c *apitest.Config) { c.Sessions = expiringSessions{c.Sessions, time.Now().Add(7 * time.Second)} }
+	withVirtualServer(t, shortLeases, func(t *testing.T, s *virtualServer) {
+		const key = "\nIdempotency-Key: "
+		ann, bob := s.open(), s.open()
+		s.lock(ann, "a"+key+"ann")
+		for _, target := range []string{"a", "a" + key + "ann"} {
+			if turn := s.lock(ann, target); turn.ExpiresInMs != 7000 {
+				t.Errorf("repeating %q returned %+v, want the leader's 7000 ms", target, turn)
+			}
+		}
+		s.lock(bob, "a"+key+"bob")
+		renewed := s.Renewed()
+		s.lock(bob, "a"+key+"bob")
+		if s.Renewed() == renewed {
+			t.Error("the waiter's repeated request did not renew its session")
+		}
+	})
 }

@@ -21,6 +21,7 @@ func TestOnlyEphemeralChildrenAreLockEntries(t *testing.T) {
 	ann, bob := s.open(), s.open()
 	s.do("POST /v1/znodes/a/item-?mode=persistent_sequential&parents").is(201)
 	s.do("PUT /v1/znodes/a/s9.shared7-lock-0000000000").is(201)
+	s.do("PUT /v1/znodes/a/unnumbered?mode=ephemeral" + as(bob)).is(201)
 	if turn := s.lock(ann, "a?limit=1"); !turn.Held || turn.Position != 0 {
 		t.Fatalf("after persistent children, the first request got %+v, want a grant at position 0", turn)
 	}
@@ -113,6 +114,24 @@ func TestCachedLockQueueMatchesTheTree(t *testing.T) {
 			t.Fatalf("step %d: the queue is %q, want %q", step, got, want)
 		}
 	}
+}
+
+// In a long queue, each holder of a session can leave and return to the end. Entries of other locks do not count.
+func TestHoldersOfOneSessionLeaveAndRejoinALongQueue(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		const holders = 20
+		o := s.open()
+		for i := range holders {
+			s.lock(o, fmt.Sprint("a?holder=", i))
+		}
+		s.lock(o, "b")
+		for _, holder := range []string{"12", "3", "0"} {
+			s.do("DELETE /v1/locks/a?holder=" + holder + as(o)).is(204)
+			if turn := s.lock(o, "a?holder="+holder); turn.Held || turn.Position != holders-1 {
+				t.Errorf("holder %s returned as %+v, want it to wait at position %d", holder, turn, holders-1)
+			}
+		}
+	})
 }
 
 // staleOnce is a Reader whose next State can be an earlier one, as it is for a request that others have overtaken.

@@ -69,6 +69,12 @@ func TestTheLockListFollowsTheRulesOfEachRecipe(t *testing.T) {
 		{"a writer before readers", "", []string{"a/l/__lock__", "b/l/__rlock__"}, []string{"/l read_write 0 [a] [b]"}},
 		{"holt waits for a foreign reader", "", []string{"a/l/__rlock__", "b/l/s2.shared-lock-"}, []string{"/l read_write 0 [a] [b]"}},
 		{"holt's semaphore", "", []string{"a/l/s1.shared2-lock-", "b/l/s2.shared2-lock-", "c/l/s3.shared2-lock-"}, []string{"/l semaphore 2 [a b] [c]"}},
+		{"a reader after a waiter", "", []string{"a/l/s1.shared1-lock-", "b/l/s2.shared1-lock-", "c/l/__READ__"}, []string{"/l semaphore 1 [a] [b c]"}},
+		{"only a writer", "", []string{"a/l/__WRIT__"}, []string{"/l read_write 0 [a] []"}},
+		{"only a shared holder", "", []string{"a/l/s1.shared-lock-"}, []string{"/l read_write 0 [a] []"}},
+		{"a lock beside another ephemeral", "", []string{"a/l/" + kazooID + "1", "a/l/lock-"}, []string{"/l lock 0 [a] []"}},
+		{"leases without waiters", "", []string{"a/l/leases/lease-", "b/l/leases/lease-"}, []string{"/l semaphore 0 [a b] []"}},
+		{"a lease of another session", "", []string{"a/l/leases/lease-", "c/l/locks/lock-", "b/l/leases/lease-"}, []string{"/l semaphore 0 [a b] [c]"}},
 		{"a latch", "", []string{"b/l/_c_2-latch-", "a/l/_c_1-latch-"}, []string{"/l election 0 [b] [a]"}},
 		{"a lease that Curator waits with", "", []string{"a/l/leases/lease-", "b/l/locks/lock-", "b/l/leases/lease-", "c/l/locks/lock-"}, []string{"/l semaphore 0 [a] [b c]"}},
 		{"a lease from before the wait", "", []string{"a/l/leases/lease-", "b/l/leases/lease-", "b/l/locks/lock-"}, []string{"/l semaphore 0 [a b] [b]"}},
@@ -112,14 +118,27 @@ func TestTheLockListIsPagedAndFiltered(t *testing.T) {
 	slices.Sort(all)
 	for query, want := range map[string][]string{
 		"limit=1": all, "limit=3": all, "limit=20": all, "limit=3&path=/team1": all[10:], "path=/team": nil,
-		"limit=2&text=M0/job-0": all[:5], "path=" + all[4]: all[4:5],
+		"limit=2&text=M0/job-0": all[:5], "path=" + all[4]: all[4:5], "text=/team1&entries=1": all[10:], "entries=100": all,
 	} {
 		if got, _ := s.lockPages(query, ""); !slices.Equal(got, want) {
 			t.Errorf("%s lists %q, want %q", query, got, want)
 		}
 	}
-	for _, query := range []string{"", "all=false", "all=true&limit=1001", "all=true&entries=0", "all=true&entries=101", "all=true&after=x", "all=true&text="} {
+	s.do("GET /v1/locks?all=true&limit=1").has("Link", `</v1/locks?after=%2Fteam0%2FJob-00&all=true&limit=1>; rel="next"`)
+	for _, query := range []string{"", "all=false", "all=true&path=x", "all=true&limit=1001", "all=true&entries=0", "all=true&entries=101", "all=true&after=x", "all=true&text="} {
 		s.do("GET /v1/locks?"+query).fails(400, wire.BadArguments)
+	}
+}
+
+func TestTheLockListShowsReadersAndLeasesAsShared(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	for _, entry := range []string{"/a/s1.shared-lock-", "/b/__READ__", "/c/leases/lease-"} {
+		s.join(o, entry, "")
+		l := read[wire.Locks](s.do("GET /v1/locks?all=true&path=" + entry[:2]).is(200)).Locks[0]
+		if mode := l.Holders[0].Mode; mode != "shared" {
+			t.Errorf("the mode of %s is %s, want shared", entry, mode)
+		}
 	}
 }
 

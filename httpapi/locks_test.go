@@ -95,6 +95,8 @@ func TestReleaseWakesOnlyTheNextWaiter(t *testing.T) {
 func TestSharedLocksRespectQueueOrderAndLimit(t *testing.T) {
 	for _, c := range []struct{ asked, holders, wait string }{
 		{"shared shared exclusive shared", "0 1", "2 3"},
+		{"exclusive shared&limit=1000000", "0", "1"},
+		{"exclusive&limit=1 shared", "0", "1"},
 		{"exclusive shared shared", "0", "1 2"},
 		{"shared&limit=2 shared&limit=2 shared&limit=2", "0 1", "2"},
 		{"shared&limit=1 shared&limit=1 exclusive", "0", "1 2"},
@@ -183,6 +185,7 @@ func TestLockWaitFailsWhenItsSessionOrEntryIsGone(t *testing.T) {
 func TestInvalidLockRequestsAreRejectedAndWriteNothing(t *testing.T) {
 	s := start(t)
 	o := s.open()
+	longest := strings.Repeat("x", 64)
 	s.do("POST /v1/znodes/e?mode=ephemeral" + as(o)).is(201)
 	for request, wantDetail := range map[string]string{
 		"POST /v1/locks/a":                                "Holt-Session",
@@ -194,6 +197,15 @@ func TestInvalidLockRequestsAreRejectedAndWriteNothing(t *testing.T) {
 		"POST /v1/locks/a?holder=" + as(o):                "holder",
 		"POST /v1/locks/a?holder=a@b" + as(o):             "holder",
 		"POST /v1/locks/a?prefix=x1" + as(o):              "digit",
+		"POST /v1/locks/a?prefix=1x" + as(o):              "digit",
+		"POST /v1/locks/a?prefix=" + as(o):                "1 to 64 bytes",
+		"POST /v1/locks/a?prefix=x" + longest + as(o):     "1 to 64 bytes",
+		"POST /v1/locks/a?prefix=a@b" + as(o):             "must not contain",
+		"POST /v1/locks/a?prefix=.shared-" + as(o):        "must not begin",
+		"POST /v1/locks/a?holder=x" + longest + as(o):     "64 bytes",
+		"POST /v1/locks/a?holder=%00" + as(o):             "path",
+		"POST /v1/locks/a?limit=1000001" + as(o):          "1 to 1000000",
+		"GET /v1/locks/e?limit=x":                         "limit",
 		"POST /v1/locks/a?wait=6m" + as(o):                "5m0s",
 		"POST /v1/locks/a?ttl=1s" + as(o):                 "ttl",
 	} {
@@ -207,6 +219,7 @@ func TestInvalidLockRequestsAreRejectedAndWriteNothing(t *testing.T) {
 	if st, err := s.State(); err != nil || st.Zxid != 2 {
 		t.Errorf("after the rejected requests, State() = %+v, %v, want zxid 2", st, err)
 	}
+	s.lock(o, "a?holder="+longest+"&prefix="+longest)
 }
 
 // A lock request gets 503 at cluster version 3, because a member of an older release could not decode its log entry.
@@ -241,5 +254,32 @@ func TestLockStatusCanBeReadPolledAndLimited(t *testing.T) {
 	}
 	if one := read[wire.Lock](s.do("GET /v1/locks/a?limit=1").is(200)); len(one.Holders) != 1 || len(one.Waiting) != 0 || one.Places != 2 {
 		t.Errorf("limit=1 returned %+v, want only the holder and a total of 2", one)
+	}
+}
+
+func TestALockConflictDoesNotNameAnEntryThatAPolicyHides(t *testing.T) {
+	s := start(t, withSuperuser)
+	s.lock(s.open(), "a?limit=2&holder="+secretMarker)
+	s.setPolicy("/a", modelGrants{"": "cd"})
+	if p := s.do("POST /v1/locks/a?limit=3"+as(s.open())).fails(409, wire.NodeExists); p.Path != "/a" {
+		t.Errorf("the conflict names %s, want only the lock", p.Path)
+	}
+}
+
+// A rejected entry exists for a moment. It must not make an earlier holder's repeated request fail.
+func TestALaterEntryWithAnotherLimitDoesNotAffectAHolder(t *testing.T) {
+	s := start(t)
+	ann, bob := s.open(), s.open()
+	s.lock(ann, "a?limit=2")
+	s.join(bob, "/a/s2.shared3-lock-", "")
+	s.do("POST /v1/locks/a?limit=2" + as(ann)).is(200)
+}
+
+func TestLockStatusHasTheModeAndLimitOfAHolder(t *testing.T) {
+	s := start(t)
+	s.lock(s.open(), "a?limit=2")
+	l := read[wire.Lock](s.do("GET /v1/locks/a").is(200))
+	if l.Holders[0].Mode != "shared" || l.Holders[0].Limit != 2 || l.Waiting == nil {
+		t.Errorf("the lock is %s, want a shared holder with a limit of 2, and an empty list of waiters", marshal(l))
 	}
 }

@@ -150,3 +150,38 @@ func TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries(t *testing.T) {
 		})
 	}
 }
+
+// A lock passes back and forth between two sessions. Each time, both a request and its retry are granted at once.
+func TestAReleaseWakesEveryRequestOfTheNextEntry(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		holder, waiter := s.open(), s.open()
+		s.lock(holder, "a")
+		for range 2 {
+			request := "POST /v1/locks/a?wait=1m" + as(waiter)
+			first, retry := s.park(request), s.park(request)
+			s.do("POST /v1/sessions/" + holder.ID + "/keepalive").is(200)
+			s.do("DELETE /v1/locks/a" + as(holder)).is(204)
+			s.promptly(first).is(200)
+			s.promptly(retry).is(200)
+			holder, waiter = waiter, holder
+		}
+	})
+}
+
+// A waiter gets 503 as soon as its member can no longer follow the lock, so that it can wait on another member.
+func TestALockWaitFailsWhenItsMemberCannotFollowTheLock(t *testing.T) {
+	for code, fail := range map[wire.Code]func(*virtualServer){
+		wire.ShuttingDown: func(s *virtualServer) { s.Hub.Close() },
+		wire.Behind: func(s *virtualServer) {
+			s.Fail(apitest.Faults{State: command.ErrBehind})
+			s.Expire(1)
+		},
+	} {
+		withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+			s.lock(s.open(), "a")
+			waiting := s.park("POST /v1/locks/a?wait=1m" + as(s.open()))
+			fail(s)
+			s.promptly(waiting).fails(503, code)
+		})
+	}
+}

@@ -37,6 +37,14 @@ func (s *server) claim(rest string) wire.Claim {
 	return read[wire.Claim](s.do(claimJob + rest).is(200))
 }
 
+// wantClaim claims an item, which must be the given one.
+func (s *server) wantClaim(item string) {
+	s.t.Helper()
+	if got := s.claim("").Path; got != item {
+		s.t.Fatalf("the claim returned %s, want %s", got, item)
+	}
+}
+
 func (s *server) jobs() wire.Queue { return read[wire.Queue](s.do("GET /v1/queues/jobs").is(200)) }
 
 // lag makes local reads return the current state from now on.
@@ -50,7 +58,7 @@ func (s *server) lag() {
 func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do(claimJob).is(204)
-	added := read[wire.Enqueued](s.do("POST /v1/queues/jobs\n\nsweep").is(201))
+	added := read[wire.Enqueued](s.do("POST /v1/queues/jobs\n\nsweep").is(201).has("Location", "/v1/znodes/jobs/item-0000000000"))
 	s.do("POST /v1/znodes" + added.Path + "/input/a?parents=true").is(201)
 	first := s.claim("\n\nhost-1")
 	if first.Path != added.Path || first.ID != added.ID || first.UID != added.UID || first.Data != "sweep" || first.Attempt != 1 {
@@ -103,6 +111,8 @@ func TestInvalidQueueRequestsChangeNothing(t *testing.T) {
 	proposed := s.Proposed()
 	for _, request := range []string{
 		"POST /v1/claims/jobs", "POST /v1/claims/jobs" + session, "POST /v1/claims/jobs?ttl=0s", claimJob + "&wait=1s\nIdempotency-Key: k",
+		"POST /v1/claims/jobs\nIdempotency-Key: k", "POST /v1/claims" + deep + "?ttl=1m",
+		"PUT /v1/claims/jobs/item-0000000000", "DELETE /v1/claims/jobs/item-0000000000", "DELETE /v1/claims/jobs/item-0000000000?fencing_token=1&delay=2000000h",
 		"DELETE /v1/queues/jobs/item-0000000000", "DELETE /v1/queues/jobs?fencing_token=1", "GET /v1/queues/jobs?limit=1001",
 		"DELETE /v1/claims/jobs/item-0000000000?fencing_token=1&delay=-1s", "POST /v1/queues" + deep, "PUT /v1/claims" + deep + "/item-0?fencing_token=1",
 	} {
@@ -134,7 +144,7 @@ func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	}
 	s.do(claimJob+keyed+"\n\nanother label").fails(422, wire.IdempotencyMismatch)
 	s.do("DELETE /v1/claims" + claimTarget(first)).is(204)
-	s.do(claimJob+keyed).fails(404, wire.NoNode)
+	s.do(claimJob+keyed).has("Idempotent-Replayed", "true").fails(404, wire.NoNode)
 	s.claim("")
 }
 
@@ -152,6 +162,11 @@ func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
 	s.claim(keyed) // No item is ready during this one.
 	s.do("DELETE /v1/claims" + claimTarget(first)).is(204)
 	s.do(claimJob + keyed).is(404)
+	s.next() // The first two records are those of the items.
+	s.next()
+	if r := s.next(); r.Replayed || r.Zxid != first.FencingToken || !slices.Contains(r.Paths, first.Path+"/taken") {
+		t.Errorf("the third audit record is %+v, want the first claim", r)
+	}
 	for _, want := range [][]string{{first.Path + "/taken"}, {first.Path + "/taken"}, nil} {
 		r := s.next()
 		for !r.Replayed {
@@ -221,6 +236,17 @@ func TestItemsOfAQueueAtItsQuotaCanBeClaimedReturnedAndFinished(t *testing.T) {
 	}
 	s.Advance(2 * time.Second)
 	s.do("DELETE /v1/queues" + claimTarget(s.claim(""))).is(204)
+}
+
+func TestAClaimBeyondTheReserveOfAQuotaIsRejected(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		s.createMany(nil, 2*znode.MinQuotaReserveCount, "/jobs/item-%d", znode.Persistent)
+		s.do("PUT /v1/quotas/jobs" + withJSON(`{"count":1,"hard":true}`))
+		for range znode.MinQuotaReserveCount {
+			s.do(claimJob)
+		}
+		s.do(claimJob).fails(507, wire.QuotaExceeded)
+	})
 }
 
 func TestAWorkerSkipsUnreadableItemsAndNeedsNoWritePermission(t *testing.T) {
@@ -535,4 +561,239 @@ func TestALargeTransactionIsNotDecodedForEachQueue(t *testing.T) {
 			t.Errorf("the queues allocated %d bytes after a large transaction, want at most three times the earlier %d", got, usual)
 		}
 	}
+}
+
+// Every claim counts as an attempt, even if the item is returned without a delay. Counting keeps the item's null data.
+func TestEveryClaimCountsAsAnAttempt(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		item := znode.MustPath("/jobs/item-0")
+		s.apply(znode.Op{Kind: znode.Create, Path: item, Parents: true, Null: true})
+		for want := int64(1); want <= 6; want++ {
+			c := s.claim("")
+			if listed := s.jobs().Items[0].Attempt; c.Attempt != want || listed != want {
+				t.Errorf("the claim has attempt %d and the status %d, want %d", c.Attempt, listed, want)
+			}
+			s.do("DELETE /v1/claims" + claimTarget(c) + "&delay=0s").is(204)
+		}
+		if !s.current().Tree.Get(item).Null() {
+			t.Error("the item's data is no longer null")
+		}
+	})
+}
+
+func TestAnItemAboveALoweredDataLimitCanBeClaimedAgain(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 100 })
+	s.apply(znode.Op{Kind: znode.Create, Path: znode.MustPath("/jobs/item-0"), Parents: true, Data: strings.Repeat("x", 101)})
+	for range 2 {
+		s.do("DELETE /v1/claims" + claimTarget(s.claim(""))).is(204)
+	}
+}
+
+// A claim lasts for its TTL even in a session with a longer timeout. Without a TTL, it lasts as long as the session.
+func TestAClaimAndItsReplayReportHowLongItLasts(t *testing.T) {
+	for query, want := range map[string]int64{"?ttl=3s": 3000, "": 10_000} {
+		withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+			s.addJobs(1)
+			request := "POST /v1/claims/jobs" + query + "\nIdempotency-Key: k" + as(s.open())
+			for range 2 {
+				if c := read[wire.Claim](s.do(request).is(200)); c.ExpiresInMs != want {
+					t.Errorf("the claim with %q lasts for %d ms, want %d", query, c.ExpiresInMs, want)
+				}
+			}
+		})
+	}
+}
+
+// The status has the times of items and claims, but reveals nothing of a claim that the caller may not read.
+func TestTheStatusOfAQueueDescribesItsReadableClaims(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		added := time.Now().UnixMilli()
+		o := s.open()
+		s.addJobs(4)
+		time.Sleep(time.Second)
+		s.claim("\n\nhost-1")
+		s.claim("&acl=world:anyone:d\n\n" + secretMarker)
+		s.do("PUT /v1/znodes/jobs/item-0000000002/taken?mode=ephemeral" + as(o)).is(201)
+		time.Sleep(2 * time.Second)
+		q := s.jobs()
+		if q.OldestReadyAgeMs != 3000 {
+			t.Errorf("the oldest ready item is %d ms old, want 3000", q.OldestReadyAgeMs)
+		}
+		for i, want := range []wire.QueueItem{
+			{State: "running", Attempt: 1, Since: added + 1000, Worker: "host-1", ExpiresInMs: 58_000},
+			{State: "held", Attempt: 1, Since: added},
+			{State: "running", Attempt: 1, Since: added + 1000, Owner: o.Owner},
+			{State: "ready", Since: added},
+		} {
+			got := q.Items[i]
+			want.Path = got.Path
+			want.ID = got.ID
+			want.UID = got.UID
+			if got != want {
+				t.Errorf("item %d is %+v, want %+v", i, got, want)
+			}
+		}
+		s.do("GET /v1/queues/jobs?limit=1").has("Link", `</v1/queues/jobs?after=item-0000000000&limit=1>; rel="next"`)
+	})
+}
+
+func TestAnUnreadableQueueDoesNotRevealItsReadableItems(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/jobs?acl=world:anyone:cdw").is(201)
+	s.addJobs(1)
+	for _, request := range []string{"GET /v1/queues/jobs", "GET /v1/queues/jobs?wait=1ms", claimJob} {
+		s.do(request).fails(403, wire.NoAuth)
+	}
+}
+
+// Items are claimed in order while others are added. Ephemerals, children of items and other names are not items.
+func TestOnlyItemsAreClaimedAndCounted(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		o := s.open()
+		s.createMany(nil, 5, "/jobs/item-%d/taken", znode.Persistent)
+		s.createMany(nil, 2, "/jobs/item-5%d", znode.Persistent)
+		s.wantClaim("/jobs/item-50")
+		for _, name := range []string{"item-6", "item-00?mode=ephemeral", "item-0/item-0", "settings"} {
+			s.do("PUT /v1/znodes/jobs/" + name + as(o)).is(201)
+		}
+		if q := s.jobs(); q.Ready != 2 {
+			t.Errorf("queue = %+v, want two ready items", q)
+		}
+		s.wantClaim("/jobs/item-51")
+		s.wantClaim("/jobs/item-6")
+		s.do(claimJob).is(204)
+	})
+}
+
+func TestARestoreMakesAFinishedItemReadyAgain(t *testing.T) {
+	s := start(t)
+	s.addJobs(2)
+	backup := s.do("GET /v1/snapshot").is(200).body
+	first := s.claim("")
+	s.do("DELETE /v1/queues" + claimTarget(first)).is(204)
+	s.claim("")
+	s.do("PUT /v1/snapshot?replace=true\n\n" + backup).is(200)
+	s.wantClaim(first.Path)
+}
+
+func TestAClaimTriesAgainIfItsItemIsDeletedOrChanged(t *testing.T) {
+	item := znode.MustPath("/jobs/item-0000000000")
+	for _, change := range []znode.Op{znode.DeleteOp(item), znode.SetOp(item, "new")} {
+		withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+			s.addJobs(2)
+			s.beforeNextWrite(func() { s.apply(change) })
+			s.claim("")
+		})
+	}
+}
+
+// A claim avoids an item for which another claim is in flight. It takes that item if there is no other, because the first
+// claim may fail.
+func TestAClaimCompetesOnlyForTheLastReadyItem(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		s.addJobs(2)
+		s.beforeNextWrite(func() {
+			s.wantClaim("/jobs/item-0000000001")
+			s.wantClaim("/jobs/item-0000000000")
+		})
+		s.do(claimJob).is(204)
+	})
+}
+
+func TestAWaitingClaimReportsARejectionAtOnce(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		s.addJobs(1)
+		s.beforeNextWrite(func() { s.setACL("/jobs/item-0000000000", onlyCaller, basic("ann")) })
+		s.do(claimJob+"&wait=1m").fails(403, wire.NoAuth)
+	})
+}
+
+// A returned item wakes a waiting worker at once, however often a running job has written its progress.
+func TestAReturnedItemWakesAWorkerAfterManyOtherEvents(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		s.addJobs(1)
+		running := s.claim("")
+		waiting := s.park(claimJob + "&wait=1m")
+		progress := znode.MustPath(running.Path + "/progress")
+		s.apply(znode.CreateOp(progress, "", znode.Persistent))
+		for range 300 {
+			s.apply(znode.SetOp(progress, ""))
+			synctest.Wait()
+		}
+		s.do("DELETE /v1/claims" + claimTarget(running)).is(204)
+		s.promptly(waiting).is(200)
+	})
+}
+
+// A waiter that has ignored an older read-only item is still woken by a new one.
+func TestANewItemWakesAWaiterThatHasIgnoredAnOlderOne(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		const wait, add = "GET /v1/queues/jobs?wait=1m", "POST /v1/queues/jobs?acl=world:anyone:r"
+		s.do("PUT /v1/znodes/jobs").is(201)
+		first := s.park(wait)
+		s.park(claimJob + "&wait=1m")
+		s.do(add).is(201)
+		s.promptly(first).is(200)
+		second := s.park(wait)
+		time.Sleep(2500 * time.Millisecond)
+		s.do(add).is(201)
+		s.promptly(second).is(200)
+	})
+}
+
+// An item is finished although its children keep changing, and a repeat with the same key reports that success.
+func TestAnItemIsFinishedWhileItsChildrenChange(t *testing.T) {
+	child := func(n int) znode.Path { return znode.MustPath(fmt.Sprint("/jobs/item-0/", n)) }
+	for name, change := range map[string]func(n int) znode.Op{
+		"created": func(n int) znode.Op { return znode.CreateOp(child(100+n), "", znode.Persistent) },
+		"deleted": func(n int) znode.Op { return znode.DeleteOp(child(n)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+				s.createMany(nil, 10, "/jobs/item-0/%d", znode.Persistent)
+				finish := "DELETE /v1/queues" + claimTarget(s.claim("")) + "\nIdempotency-Key: "
+				writes := 0
+				s.beforeWrites(func([]znode.Op) error {
+					writes++
+					s.apply(change(writes))
+					return nil
+				})
+				s.do(finish + "k").is(204)
+				s.writeHook.Store(nil)
+				s.do("GET /v1/znodes/jobs/item-0").is(404)
+				s.do(finish+"k").is(204).has("Idempotent-Replayed", "true")
+				for range 5 {
+					s.do(finish+"another").fails(404, wire.NoNode)
+				}
+			})
+		})
+	}
+}
+
+// Finishing an item costs one write. The history counts an item as consumed only if its delete is not recursive, so that
+// is reserved for items with very many children.
+func TestAnItemWithChildrenIsFinishedInOneWrite(t *testing.T) {
+	for children, want := range map[int]bool{2: false, 1500: true} {
+		withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+			s.createMany(nil, children, "/jobs/item-0/%d", znode.Persistent)
+			c := s.claim("")
+			var recursive []bool
+			s.beforeWrites(func(ops []znode.Op) error {
+				recursive = append(recursive, ops[len(ops)-1].Recursive)
+				return nil
+			})
+			s.do("DELETE /v1/queues" + claimTarget(c)).is(204)
+			if !slices.Equal(recursive, []bool{want}) {
+				t.Errorf("with %d children, the deletes were recursive: %v, want [%t]", children, recursive, want)
+			}
+		})
+	}
+}
+
+// A member that has not seen a claim cannot know its label or ACL, so it must not renew or replace it.
+func TestAClaimIsNotWrittenByAMemberThatCannotCatchUp(t *testing.T) {
+	withVirtualServer(t, nil, func(_ *testing.T, s *virtualServer) {
+		s.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
+		s.do("PUT /v1/claims/jobs/item-0?fencing_token=9").fails(503, wire.NoLeader)
+	})
 }

@@ -62,6 +62,8 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	wantCode("linearizable read", err, service.SessionMoved)
 	_, err = s.Renew(ctx, old)
 	wantCode("renewal", err, service.SessionMoved)
+	_, err = s.RenewAfterPause(ctx, old, time.Second)
+	wantCode("renewal after a pause", err, service.SessionMoved)
 	wantCode("liveness check", s.RequireAlive(ctx, old), service.SessionMoved)
 	_, err = s.EndSession(ctx, old, "", service.SessionRef{Key: old.Session})
 	wantCode("close", err, service.SessionMoved)

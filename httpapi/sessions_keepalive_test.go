@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
 )
 
 // In both JSON and NDJSON, a live session is renewed, and a closed or unknown one gets session_expired with its reason.
@@ -82,4 +84,45 @@ func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {
 		t.Errorf("the problem's limit is %d, want %d", *p.Limit, httpapi.MaxKeepalives)
 	}
 	s.do("POST /v1/keepalive\nContent-Type: application/json\n\n"+strings.Repeat(" ", httpapi.MaxKeepaliveBodyBytes+1)).fails(413, wire.TooLarge)
+}
+
+// Holt-Restored tells a standby that a restore, and not an operator, has ended its session. That also holds after a second
+// restore and on a lagging member. A member that cannot find out does not report the session as killed.
+func TestKeepalivesTellARestoreFromAKill(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		restore := "PUT /v1/snapshot?replace=true\n\n" + s.do("GET /v1/snapshot").is(200).body
+		wantHeader := func(o wire.SessionOpened, value string) {
+			t.Helper()
+			s.do("POST /v1/sessions/"+o.ID+"/keepalive").is(410).has("Holt-Restored", value)
+			s.do("POST /v1/keepalive\n\n"+o.ID).is(200).has("Holt-Restored", value)
+		}
+		killed, restored := s.open(), s.open()
+		stale := s.current()
+		s.do("DELETE /v1/sessions/" + killed.Owner).is(204)
+		for range 2 {
+			s.do(restore).is(200)
+			wantHeader(killed, "")
+			wantHeader(restored, "true")
+		}
+		later := s.open()
+		s.do("DELETE /v1/sessions/" + later.Owner).is(204)
+		wantHeader(later, "")
+
+		s.Fail(apitest.Faults{Old: stale})
+		wantHeader(restored, "true")
+		s.Fail(apitest.Faults{Old: stale, Linearizable: command.ErrNoLeader})
+		if p := s.do("POST /v1/sessions/"+restored.ID+"/keepalive").fails(410, wire.SessionExpired); p.Reason != "unknown" {
+			t.Errorf("a member that cannot catch up gave the reason %q, want unknown", p.Reason)
+		}
+	})
+}
+
+// The list may begin with a byte order mark.
+func TestABulkKeepaliveInLinesRenewsTheLargestNumberOfSessions(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		s.do("POST /v1/keepalive\n\n\ufeff" + strings.Repeat(s.open().ID+"\n", httpapi.MaxKeepalives)).is(200)
+		if n := s.Renewed(); n != httpapi.MaxKeepalives {
+			t.Errorf("the request caused %d renewals, want %d", n, httpapi.MaxKeepalives)
+		}
+	})
 }

@@ -107,7 +107,7 @@ func TestSessionsAreFilteredAndSorted(t *testing.T) {
 	for query, want := range map[string]string{
 		"sort=opened": "s1 s2 s3 s4 s5", "sort=-opened": "s5 s4 s3 s2 s1", "sort=name": "s3 s4 s5 s1 s2", "sort=-name": "s2 s1 s5 s4 s3",
 		"sort=from": "s5 s2 s4 s1 s3", "sort=timeout": "s5 s1 s3 s4 s2", "sort=-ephemerals": "s2 s1 s5 s4 s3",
-		"text=WEB": "s1 s2", "text=0.0.9": "s2 s4", "text=s3": "s3", "text=/job&sort=-timeout": "s2 s1", "text=secret": "",
+		"text=WEB": "s1 s2", "text=0.0.9": "s2 s4", "text=s3": "s3", "text=0x4": "s4", "text=/job&sort=-timeout": "s2 s1", "text=secret": "",
 	} {
 		for _, limit := range []string{"1", "2", "100"} {
 			if got := s.listed(query, limit); got != want {

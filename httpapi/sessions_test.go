@@ -85,7 +85,11 @@ func TestSessionLifecycle(t *testing.T) {
 	if s.Renewed() != renewed {
 		t.Errorf("inspecting the session renewed it %d times, want 0", s.Renewed()-renewed)
 	}
-	s.do("DELETE /v1/sessions/"+o.ID).is(204).has("Holt-Zxid", "6")
+	s.do("POST /v1/znodes/a/f?mode=ephemeral" + as(o)).is(201)
+	if got := read[wire.Session](s.do("GET /v1/sessions/s1").is(200)).Ephemerals; fmt.Sprint(got) != "[/a/e /a/f]" {
+		t.Errorf("the session has the ephemerals %v, want /a/e and /a/f", got)
+	}
+	s.do("DELETE /v1/sessions/"+o.ID).is(204).has("Holt-Zxid", "7")
 	s.do("GET /v1/znodes/a/e").fails(404, wire.NoNode)
 	if p := s.do("GET /v1/sessions/"+o.ID).fails(410, wire.SessionExpired); p.Reason != "closed" || p.Retryable {
 		t.Errorf("GET of the closed session returned %+v, want the reason closed, not retryable", p)
@@ -231,7 +235,7 @@ func TestSessionsAreListedPageByPage(t *testing.T) {
 		s.open()
 	}
 	s.do("DELETE /v1/sessions/s2").is(204)
-	all := read[wire.Sessions](s.do("GET /v1/sessions").is(200).has("Link", ""))
+	all := read[wire.Sessions](s.do("GET /v1/sessions?limit=4").is(200).has("Link", ""))
 	if len(all.Sessions) != 4 || all.Next != "" || all.Sessions[0].Owner != "s1" || *all.Sessions[0].ExpiresInMs != 10_000 || all.Sessions[3].Opened != 5 {
 		t.Errorf("the sessions are %+v, want s1, s3, s4 and s5 on one page, with 10s remaining", all)
 	}
@@ -338,4 +342,21 @@ func TestAReadRenewsItsSession(t *testing.T) {
 	s.do("GET /v1/znodes?consistency=linearizable"+as(o)).fails(503, wire.NoLeader)
 	s.do("POST /v1/sync"+as(o)).fails(503, wire.NoLeader)
 	s.do("GET /livez\nHolt-Session: x").is(200)
+}
+
+func TestALaggingMemberDoesNotDescribeAnEndedSessionAsAlive(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	s.lag()
+	s.Expire(ownerOf(t, o))
+	s.do("GET /v1/sessions/"+o.Owner).fails(410, wire.SessionExpired)
+}
+
+func TestAKnownEndOfASessionIsReportedWithoutALeader(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	s.Expire(ownerOf(t, o))
+	s.Fail(apitest.Faults{Sessions: command.ErrNoLeader})
+	s.do("GET /v1/sessions/"+o.Owner).fails(410, wire.SessionExpired)
+	s.do("GET /v1/znodes"+as(o)).fails(410, wire.SessionExpired)
 }

@@ -163,16 +163,18 @@ func TestWatchListIsFilteredAndPaged(t *testing.T) {
 		s.do(setWatch(w.o, w.path, w.mode)).is(201)
 	}
 	for query, want := range map[string]string{
-		"":                          "{s2 /a data} {s2 /a exists} {s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
-		"?path=/a":                  "{s2 /a data} {s3 /a data} {s2 /a exists} → ",
-		"?path=/a,b":                "{s3 /a,b persistent} → ",
-		"?path=/":                   "→ ",
-		"?limit=2":                  "{s2 /a data} {s2 /a exists} → s2,exists,/a",
-		"?limit=5":                  "{s2 /a data} {s2 /a exists} {s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
-		"?after=s2,exists,/a":       "{s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
-		"?after=s2,exists,/zzz":     "{s3 /a data} {s3 /a,b persistent} → ",
-		"?after=s3,persistent,/a,b": "→ ",
-		"?after=s3,data,/a,a":       "{s3 /a,b persistent} → ",
+		"":                            "{s2 /a data} {s2 /a exists} {s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
+		"?path=/a":                    "{s2 /a data} {s3 /a data} {s2 /a exists} → ",
+		"?path=/a,b":                  "{s3 /a,b persistent} → ",
+		"?path=/":                     "→ ",
+		"?limit=2":                    "{s2 /a data} {s2 /a exists} → s2,exists,/a",
+		"?limit=5":                    "{s2 /a data} {s2 /a exists} {s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
+		"?after=s2,exists,/a":         "{s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
+		"?after=s2,exists,/zzz":       "{s3 /a data} {s3 /a,b persistent} → ",
+		"?after=s3,persistent,/a,b":   "→ ",
+		"?after=s2,data,/b":           "{s2 /b exists} {s3 /a data} {s3 /a,b persistent} → ",
+		"?path=/a&after=s2,exists,/a": "→ ",
+		"?after=s3,data,/a,a":         "{s3 /a,b persistent} → ",
 	} {
 		got := read[wire.AllWatches](s.do("GET /v1/watches" + query).is(200))
 		text := ""

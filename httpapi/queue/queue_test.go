@@ -19,6 +19,8 @@ func TestParseEntryNames(t *testing.T) {
 		"_c_8f1f-lock-0000000007":           {Number: 7},              // Curator, go-zookeeper
 		"lock-0000000007":                   {Number: 7},              // by hand
 		"x@s17.shared05-lock-0000000007":    {Number: 7, Holder: "x"}, // holt writes no leading zero.
+		"17.shared-lock-0000000007":         {Number: 7},
+		"x@s.shared-lock-0000000007":        {Number: 7},
 		"x-10000000000":                     {Number: 1e10},
 	} {
 		want.Name = name

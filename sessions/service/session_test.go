@@ -10,8 +10,8 @@ import (
 func TestASealedSessionIDCanBeUnsealedOnlyWithItsKey(t *testing.T) {
 	id := SessionID{1, 2, 3, 15: 16}
 	one, two := seal("key", id), seal("key", id)
-	if one == two {
-		t.Errorf("seal() returned %x twice for one ID, want different results", one)
+	if bytes.Equal(one[sealNonceBytes:], two[sealNonceBytes:]) {
+		t.Errorf("seal() returned %x and %x for one ID, want different ciphertexts", one, two)
 	}
 	if unseal("key", one) != id || unseal("key", two) != id {
 		t.Errorf("unseal() with the right key = %x and %x, want %x for both seals", unseal("key", one), unseal("key", two), id)

@@ -3,6 +3,7 @@ package locks_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -226,6 +227,40 @@ func TestInspectAndListShowHoldersAndWaiters(t *testing.T) {
 		page := slices.Collect(f.List(&locks.Query{View: v, Top: znode.Root, Limit: 1, Entries: 1}))
 		if len(page) != 1 || page[0].WaiterCount != 2 || len(page[0].Waiting) != 1 || page[0].Waiting[0].Holder != "bob" || page[0].Next != "" {
 			f.t.Errorf("List() = %+v, want one lock that counts two waiters, lists only bob and has no Next", page)
+		}
+	})
+}
+
+func TestLongQueuesOfDeletedLocksAreNotKeptInMemory(t *testing.T) {
+	heapBytes := func() int {
+		runtime.GC()
+		runtime.GC() // The second collection empties the pools.
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	run(t, func(f *fixture) {
+		const deleted, entries, toleratedBytes = 200, 20, 200 << 10
+		c, _ := f.request("ann")
+		write := func(ops ...znode.Op) {
+			if res, err := f.service.Write(f.t.Context(), c, "", ops...); err != nil || res.Code != znode.OK {
+				f.t.Fatalf("Write() = %+v, %v, want success", res, err)
+			}
+		}
+		for i := range deleted {
+			lock := znode.MustPath(fmt.Sprint("/", i))
+			join := znode.CreateSequentialOp(znode.Prefix(lock.Child("lock-")), "", znode.EphemeralSequential)
+			join.Parents = true
+			write(slices.Repeat([]znode.Op{join}, entries)...)
+			v := f.view(c)
+			f.Inspect(v, v.Unchecked().Tree.Get(lock), func(locks.Place, bool) bool { return false })
+			write(znode.DeleteTreeOp(lock))
+		}
+		synctest.Wait()
+		withTable := heapBytes()
+		f.Table = nil
+		if kept := withTable - heapBytes(); kept > toleratedBytes {
+			f.t.Errorf("the table keeps %d bytes for %d deleted locks, want at most %d", kept, deleted, toleratedBytes)
 		}
 	})
 }
