@@ -134,3 +134,23 @@ func TestAnImportedPasswordIsNotValidForHTTPOrAnotherSessionID(t *testing.T) {
 		}
 	})
 }
+
+// An imported session reconnects after it has written to holt, even if that has emptied the tree.
+func TestAnImportedSessionReconnectsAfterItsWrites(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		cluster.importLock(false)
+		holder, _, _ := zooKeeperClients()
+		c := mustHandshake(t, cluster.dial(0), holder)
+		c.ok(multi(opMulti, del("/holder"), del("/waiter")))
+		want(t, "session", mustHandshake(t, cluster.dial(0), c).session, holder.session)
+	})
+}
+
+func TestAZooKeeperSessionIsExpiredOnAClusterWithDataOfItsOwn(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		cluster.connect(0).ok(create("/a", 0))
+		holder, _, _ := zooKeeperClients()
+		holder.lastZxid = 0
+		want(t, "timeout (0 means expired)", mustHandshake(t, cluster.dial(0), holder).timeout, 0)
+	})
+}

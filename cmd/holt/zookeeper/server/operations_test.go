@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // The basic requests return the expected paths, data and stats: creates in several modes, setData, the reads and listings,
@@ -186,13 +187,18 @@ func TestSystemZnodesHideARealZookeeperZnode(t *testing.T) {
 			want(t, "numChildren", m.stat().NumChildren, 1)
 			want(t, "children of /zookeeper", c.ok(opGetChildren, "/zookeeper", false).names(), "config quota")
 			want(t, "length of the config", c.ok(watching(opGetData, "/zookeeper/config")).Int(), 0)
+			c.wantBody(c.ok(opGetACL, "/zookeeper/config"), 1, 1, "world", "anyone", make(encoded, 68))
+			c.wantBody(c.ok(opGetEphemerals, "/"), 0)
 			c.wantBody(c.ok(opGetAllChildrenNumber, "/"), 3)
 			c.wantEvents()
 		}
 		check()
 		cluster.write(znode.CreateOp(systemRootPath, "", 0), znode.CreateOp(systemRootPath.Child("config"), "server.1=elsewhere", 0))
+		sameSession := &service.Caller{Session: &cluster.sessionOf(c).Key}
+		must(cluster.members[0].service.Write(t.Context(), sameSession, "", znode.CreateOp(systemRootPath.Child("e"), "", znode.Ephemeral)))
 		check()
 		c.wantBody(c.ok(create("/zookeeper", znode.PersistentSequential)), "/zookeeper0000000001")
+		c.ok(get("/zookeeper0000000001"))
 	})
 }
 

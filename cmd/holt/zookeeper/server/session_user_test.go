@@ -364,3 +364,13 @@ func TestDumpNamesTheUserOfAConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestALoginBeyondTheUsersShareOfSessionsFails(t *testing.T) {
+	withCluster(t, new(editableUsers).setup(setup{}, false), func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		cluster.members[0].interceptNext(func(func() ([]*znode.Result, error)) ([]*znode.Result, error) {
+			return []*znode.Result{{Code: znode.QuotaExceeded, Ops: []znode.OpResult{{Code: znode.QuotaExceeded, Limit: znode.ShareLimit}}}}, nil
+		})
+		want(t, "success of the login", c.logIn("ann:pw"), false)
+	})
+}

@@ -1,11 +1,14 @@
 package server
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/tests/tier"
 )
 
 // For one sequence of changes, exists, data, child, persistent and recursive watches each receive exactly the expected
@@ -122,7 +125,7 @@ func TestSetWatchesReportsWhatChangedDuringAReconnect(t *testing.T) {
 		c := mustHandshake(t, cluster.dial(1), old)
 		c.ok(auth("bob:pw")) // Its response must not advance the last zxid that the client has seen.
 		c.ok(opSetWatches2, c.lastZxid, []string{"/same", "/set", "/gone", "/parent"}, []string{"/new", "/later"},
-			[]string{"/same", "/parent", "/gone"}, []string{"/new"}, []string{"/parent"})
+			[]string{"/same", "/set", "/parent", "/gone"}, []string{"/new"}, []string{"/parent"})
 		want(t, "events before the response", len(c.events), 5)
 		c.wantEvents("NodeDataChanged /set", "NodeDeleted /gone", "NodeCreated /new", "NodeChildrenChanged /parent", "NodeDeleted /gone")
 
@@ -149,5 +152,42 @@ func TestAConnectionIsClosedIfItsEventsAreLost(t *testing.T) {
 		cluster.members[0].server.watches.catchUp(machine.State())
 		watcher.wantClosed(0)
 		reader.ok(get("/"))
+	})
+}
+
+// A crowd of watchers is woken gradually. Each of them gets every event without having to send a request.
+func TestACrowdOfWatchersGetsSuccessiveEvents(t *testing.T) {
+	withCluster(t, setup{}, func(_ *testing.T, cluster *testCluster) {
+		crowd := make([]*client, maxWokenAtOnce+1)
+		for i := range crowd {
+			crowd[i] = cluster.connect(0)
+			crowd[i].ok(opAddWatch, "/", 0)
+			crowd[i].silent.Store(true)
+		}
+		for range 2 {
+			cluster.write(znode.SetOp(znode.Root, ""))
+			for _, c := range crowd {
+				c.wantNextEvent("NodeDataChanged /")
+			}
+		}
+	})
+}
+
+// A read between two writes sets its watch only after both were applied. If the event buffer has dropped the second
+// write's event by then, the connection is closed.
+func TestAConnectionIsClosedIfTheEventsOfABatchedReadAreLost(t *testing.T) {
+	tier.Slow(t)
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c, member := cluster.connect(0), cluster.members[0]
+		member.interceptNext(func(propose func() ([]*znode.Result, error)) ([]*znode.Result, error) {
+			results, err := propose()
+			for range znode.MaxHistoryRecords/command.MaxBatchTxns + 1 {
+				txns := slices.Repeat([]znode.Txn{{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}}, command.MaxBatchTxns)
+				must(member.node.ProposeAllUntil(t.Context(), txns, nil))
+			}
+			return results, err
+		})
+		c.send(create("/a", 0), watching(opGetData, "/a"), set("/a", "x"))
+		c.wantClosed(testTimeout)
 	})
 }
