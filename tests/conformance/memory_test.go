@@ -119,7 +119,7 @@ func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 		"stream with initial state": httpWaiter("GET /v1/watch/app?initial=true&recursive=true&include=data"),
 		"resumed stream":            httpWaiter("GET /v1/watch/app?recursive=true&since=1"),
 		"stream of a session":       httpWaiter("GET /v1/sessions/{session}/events"),
-		"idle pipeline":             httpWaiter("Content-Length: 1000\nPOST /v1/pipeline " + line),
+		"idle pipeline":             httpWaiter("Content-Length: 1000000000\nPOST /v1/pipeline " + line),
 		"unfinished import":         httpWaiter("Content-Length: 1000\nPUT /v1/tree/new{n} " + `{"path":"/a","mode":"persistent","data":""}` + "\n"),
 		"ZooKeeper data watch":      zookeeperWaiter(1, 4, "/app", true),
 		"ZooKeeper child watch":     zookeeperWaiter(1, 8, "/app", true),
