@@ -130,3 +130,40 @@ func TestTreeExportAndImportPreserveACLs(t *testing.T) {
 	s.Fail(apitest.Faults{Old: &old})
 	load("", exported, basic("root")).fails(503, wire.Behind)
 }
+
+// HOLT_REQUIRE_PRECONDITION applies to ACLs. A mismatch reports the version of the ACL, not that of the data.
+func TestAnACLChangeSatisfiesRequirePreconditionWithIfMatch(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
+	s.do("POST /v1/znodes/a").is(201)
+	setACL := func(header string) testResponse {
+		return s.do("PUT /v1/acl/a" + header + aclBody(modelGrants{"": "ra"}))
+	}
+	setACL("").fails(428, wire.PreconditionRequired)
+	setACL("\nIf-Match: W/\"a0.1\"").fails(412, wire.BadVersion)
+	setACL("\nIf-Match: *\nIf-Match: \"a9\"").fails(400, wire.BadArguments)
+	setACL("\nIf-Match: "+strings.Repeat(`"a9",`, znode.MaxTags)+`"a0.1"`).fails(400, wire.BadArguments)
+	setACL("\nIf-Match: " + strings.Repeat(`"a9",`, znode.MaxTags-1) + `"a0.1"`).is(200)
+	setACL("\nIf-Match: *").is(200)
+	if p := setACL("\nIf-Match: \"a0.1\"").fails(412, wire.BadVersion); or(p.CurrentVersion, -1) != 2 || !strings.Contains(p.Detail, "version 2") {
+		t.Errorf("the mismatch is %+v, want the current version 2", p)
+	}
+	s.do("GET /v1/acl/a\nIf-None-Match: \"a2.1\"").is(304).has("ETag", `"a2.1"`)
+}
+
+func TestOneInvalidEntryRejectsTheWholeACL(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a?acl=world:anyone:r&acl=world:anyone:x").fails(400, wire.InvalidACL)
+	s.do("PUT /v1/acl/"+jsonBody+`{"acl":[{"scheme":"world","id":"anyone","perms":"x"}]}`).fails(400, wire.InvalidACL)
+}
+
+// The holder of a session's ID sees all of its ephemeral znodes, including those that an ACL hides from other callers.
+func TestASessionsIDRevealsItsUnreadableEphemerals(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	s.do("PUT /v1/znodes/hidden?mode=ephemeral&acl=world:anyone:w" + as(o)).is(201)
+	for name, want := range map[string]bool{o.ID: true, o.Owner: false} {
+		if body := s.do("GET /v1/sessions/" + name).is(200).body; strings.Contains(body, "/hidden") != want {
+			t.Errorf("the session %s is %s, want its ephemeral to be listed = %t", name, body, want)
+		}
+	}
+}

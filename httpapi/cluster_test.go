@@ -1,14 +1,20 @@
 package httpapi_test
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/certs"
 	"holt/raftfsm/command"
+	"holt/sessions/login"
 	"holt/tests/tier"
 )
 
@@ -177,4 +183,96 @@ func TestHostsOfCurrentMembersAreAccepted(t *testing.T) {
 	s.do("GET /v1/cluster\nHost: n3").fails(421, wire.WrongHost)
 	s.Fail(apitest.Faults{})
 	eventually(t, "n2.example is rejected", func() bool { return s.do("GET /v1/cluster\nHost: n2.example:7070").status == 421 })
+}
+
+// detailedCluster is a Node that also reports a lineage, a pace and whether it awaits data.
+type detailedCluster struct {
+	httpapi.Cluster
+	awaitsData bool
+	added      command.MemberSpec // the argument of the last AddMember
+}
+
+func (d *detailedCluster) configure(c *apitest.Config) {
+	d.Cluster = c.Cluster
+	c.Cluster = d
+}
+
+func (d *detailedCluster) Status() httpapi.Status {
+	s := d.Cluster.Status()
+	s.Lineage = apitest.Lineage
+	s.AwaitsData = d.awaitsData
+	return s
+}
+
+func (d *detailedCluster) Pace() time.Duration { return time.Second }
+
+func (d *detailedCluster) AddMember(_ context.Context, m command.MemberSpec) error {
+	d.added = m
+	return nil
+}
+
+// The status has the cluster's version and lineage, and each member's health. A member that requires a seed is not ready
+// while the cluster awaits data.
+func TestTheStatusDescribesVersionsHealthAndAwaitedData(t *testing.T) {
+	for _, awaits := range []bool{false, true} {
+		withClients(t, (&detailedCluster{awaitsData: awaits}).configure, func(c *testClients) {
+			c.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2"}}, Reports: map[string]httpapi.Report{
+				"n2": {Ready: true, RequiresSeed: true, LogVersion: 9, HoldsUpgrade: true, Health: &command.HealthReport{Health: command.Health{Cause: "disk"}}},
+			}})
+			for _, query := range []string{"", "?verbose=true"} {
+				got := read[wire.Cluster](c.do(operator, "GET /v1/cluster"+query))
+				if got.ClusterVersion != c.Status().ClusterVersion || got.Lineage != apitest.Lineage.String() || got.AwaitingData != awaits {
+					t.Errorf("with %q, the status is %+v, want the version, the lineage and awaiting_data = %t", query, got, awaits)
+				}
+			}
+			members := read[wire.ClusterReport](c.do(operator, "GET /v1/cluster?verbose=true").has("Holt-History-Bytes", "0")).Members
+			if m := members[1]; !members[0].Ready || m.Ready == awaits || m.MaxClusterVersion != 9 || !m.ManualUpgrade || m.Unhealthy != "disk" {
+				t.Errorf("with awaiting_data = %t, the members are %+v, want them as they reported", awaits, members)
+			}
+			c.do(operator, "POST /v1/sync\nPrefer: pace").has("Holt-Pace-Ms", "1000")
+		})
+	}
+}
+
+// A peer certificate lets a member add only itself. A managed member can only update its record.
+func TestAPeerCertificateAddsOnlyItsOwnMember(t *testing.T) {
+	for _, managed := range []bool{false, true} {
+		cluster := &detailedCluster{}
+		roots := x509.NewCertPool()
+		withClients(t, func(c *apitest.Config) {
+			withSuperuser(c)
+			cluster.configure(c)
+			c.IsManaged = func(string) bool { return managed }
+			c.Login.MemberCAs = func() *x509.CertPool { return roots }
+		}, func(c *testClients) {
+			cert := newPeerCertificate(c.t, "n2")
+			roots.AddCert(cert.Leaf)
+			proof, err := login.SignMemberProof(cert)
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			add := func(name string) testResponse {
+				return c.do(operator, "POST /v1/cluster/members\n"+httpapi.MemberProofHeader+": "+proof+jsonBody+
+					`{"id":"`+name+`","raft_addr":"127.0.0.1:1","url":"http://127.0.0.1:2","voter":true}`)
+			}
+			add("n1").fails(403, wire.NoAuth)
+			add("n2").is(201)
+			if m := cluster.added; !m.Voter || m.UpdateOnly != managed {
+				t.Errorf("the added member is %+v, want a voter with UpdateOnly = %t", m, managed)
+			}
+		})
+	}
+}
+
+func newPeerCertificate(t *testing.T, name string) *tls.Certificate {
+	t.Helper()
+	cert, key, err := newCA(t).IssueMember(certs.For{Name: name, Life: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &pair
 }

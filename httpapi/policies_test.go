@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 	"holt/tests/tier"
 )
 
@@ -338,4 +340,124 @@ func TestPagesOfChildrenCountEachOmittedChildOnce(t *testing.T) {
 	if first.LeftOut+second.LeftOut != 1 {
 		t.Errorf("the pages omit %d and %d children, want 1 in total", first.LeftOut, second.LeftOut)
 	}
+}
+
+// Policies are listed for a subtree, and those that the caller may not read are only counted. Password hashes in
+// policies and ACLs are shown only to a caller with the admin permission in the policy.
+func TestPoliciesAreListedAndHideTheirHashesFromReaders(t *testing.T) {
+	s := start(t, withSuperuser)
+	s.do("PUT /v1/znodes/a?acl=auth::r,world:anyone:ra" + basic("ann")).is(201)
+	s.setPolicy("/a", modelGrants{"": "r", "ann": "ra"})
+	s.setPolicy("/a/closed", modelGrants{"ann": "r"})
+	s.setPolicy("/b", modelGrants{"": "r"})
+	const masked = `{"path":"/a","acl":[{"scheme":"world","id":"anyone","perms":"r"},{"scheme":"digest","id":"ann:x","perms":"ra"}],"may":"r"}`
+	s.do("GET /v1/policies/a?all=true").wantBody(`{"policies":[` + masked + `],"left_out":1}` + "\n")
+	s.do("GET /v1/policies/c").fails(404, wire.NoPolicy)
+	for _, request := range []string{"GET /v1/policies/a", "GET /v1/acl/a"} {
+		for user, want := range map[string]bool{"": false, "ann": true} {
+			if body := s.do(request + loginOf(user)).is(200).body; strings.Contains(body, acl.DigestOf("ann", "ann").Name) != want {
+				t.Errorf("%s as %q returned %s, want the hash to be shown = %t", request, user, body, want)
+			}
+		}
+	}
+	want := wire.Denial{Missing: "a", By: "policy", Path: "/a"}
+	if got := s.do("DELETE /v1/policies/a").fails(403, wire.NoAuth).Denial; got == nil || *got != want {
+		t.Errorf("the denial is %+v, want %+v", got, want)
+	}
+}
+
+// The ACL of an ancestor restricts only the creation of a missing znode, and a policy that grants nothing hides the ACL.
+func TestWhoAmICombinesThePolicyAndTheACL(t *testing.T) {
+	s := start(t, withSuperuser)
+	s.do("PUT /v1/znodes/a?acl=world:anyone:r").is(201)
+	s.do("PUT /v1/znodes/hidden?acl=world:anyone:r").is(201)
+	s.setPolicy("/hidden", modelGrants{"ann": "r"})
+	for query, want := range map[string]string{
+		"":              `null`,
+		"?path=/":       `{"path":"/","may":"cdrwa"}`,
+		"?path=/a":      `{"path":"/a","may":"r","acl":{"path":"/a","may":"r"}}`,
+		"?path=/a/new":  `{"path":"/a/new","may":"drwa","acl":{"path":"/a","may":"r"}}`,
+		"?path=/hidden": `{"path":"/hidden","may":"","policy":{"path":"/hidden","may":""}}`,
+	} {
+		if got := marshal(read[wire.WhoAmI](s.do("GET /v1/whoami" + query).is(200)).Access); strings.TrimSpace(string(got)) != want {
+			t.Errorf("the access for %q is %s, want %s", query, got, want)
+		}
+	}
+}
+
+// Changes of policies and quotas treat Holt-Zxid and Idempotency-Key as other writes do.
+func TestChangesOfPoliciesAndQuotasAreIdempotent(t *testing.T) {
+	s := start(t, withSuperuser)
+	root := basic("root")
+	s.do(keyed("PUT /v1/znodes/a"+root, "used")).is(201)
+	for i, row := range []struct {
+		target, body string
+		status       int
+		code         wire.Code
+	}{
+		{"PUT /v1/policies/a", aclBody(modelGrants{"": "r"}), 200, ""},
+		{"DELETE /v1/policies/a", "", 204, ""},
+		{"DELETE /v1/policies/a", "", 404, wire.NoPolicy},
+		{"PUT /v1/quotas/a", jsonBody + `{"count":1}`, 200, ""},
+		{"DELETE /v1/quotas/a", "", 204, ""},
+		{"DELETE /v1/quotas/a", "", 404, wire.NoQuota},
+	} {
+		request := row.target + root + row.body
+		s.do(row.target+root+"\nHolt-Zxid: x"+row.body).fails(400, wire.BadArguments)
+		s.do(keyed(request, "used")).is(422)
+		request = keyed(request, fmt.Sprint(i))
+		first := s.do(request).is(row.status)
+		if row.code != "" {
+			first.fails(row.status, row.code)
+		}
+		s.do("PUT /v1/znodes/").is(200)
+		s.checkReplay(request, first)
+	}
+}
+
+// An import under a policy can create a znode and raise its counter in one batch.
+func TestAnImportUnderAPolicyRaisesTheCounterOfANewZnode(t *testing.T) {
+	withBareService(t, withSuperuser, func(s *bareService) {
+		s.mustWrite(s.logIn("root"), znode.SetPolicyOp(znode.MustPath("/other"), readableBy("ann")))
+		p := znode.MustPath("/a")
+		batch := []znode.Op{znode.LoadOp(p, "", znode.Persistent, 0, false), znode.RaiseOp(p, 7)}
+		_, err := s.WriteImport(s.t.Context(), &service.Caller{}, "", p, batch, time.Second, nil)
+		s.must(err)
+		if got := s.state().Tree.Get(p).Created(); got != 7 {
+			t.Errorf("the counter is %d, want 7", got)
+		}
+	})
+}
+
+// Removing the last policy does not open the values that were replaced while it was in force.
+func TestOldValuesStayHiddenAfterTheLastPolicyIsRemoved(t *testing.T) {
+	s := startWithHistory(t, withSuperuser)
+	s.setPolicy("/a", modelGrants{"ann": "cw"})
+	at := "at=" + s.do("PUT /v1/znodes/a"+basic("ann")+"\n\n"+secretMarker).is(201).header.Get("Holt-Zxid")
+	s.do("PUT /v1/znodes/a" + basic("ann")).is(200)
+	s.do("DELETE /v1/policies/a" + basic("root")).is(204)
+	for _, target := range []string{"/v1/children/?include=data&", "/v1/tree/?include=data&", "/v1/documents/?"} {
+		for user, want := range map[string]bool{"root": true, "": false} {
+			if body := s.do("GET " + target + at + loginOf(user)).body; strings.Contains(body, secretMarker) != want {
+				t.Errorf("%s as %q returned %s, want the old value = %t", target+at, user, body, want)
+			}
+		}
+	}
+}
+
+// Only a policy lets a caller probe a znode that it may not read. A walk counts such a znode as omitted.
+func TestAnACLDeniesProbesAndWalks(t *testing.T) {
+	withBareService(t, nil, func(s *bareService) {
+		op := znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent)
+		op.ACL = readableBy("ann")
+		s.mustWrite(&service.Caller{}, op)
+		v, err := s.Current(&service.Caller{})
+		s.must(err)
+		if stat, _, allowed := v.Probe(op.Path); allowed {
+			t.Errorf("Probe() = %+v, want a denial", stat)
+		}
+		if skipped, err := v.Walk(s.state().Tree.Get(znode.Root), service.AnyDepth, func(*znode.Znode) error { return nil }); skipped != 1 || err != nil {
+			t.Errorf("Walk() = %d, %v, want 1 omitted znode", skipped, err)
+		}
+	})
 }

@@ -44,7 +44,7 @@ func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 func TestAnInvalidQuotaChangesNothing(t *testing.T) {
 	s := start(t)
 	before := s.bytes()
-	for _, body := range []string{`{}`, `{"hard":true}`, `{"count":-1,"bytes":1}`, `{"count":1.5}`, `{"count":"1"}`, `{"bytes":9007199254740992}`, `{"count":1,"soft":true}`, `[`} {
+	for _, body := range []string{`{}`, `{"hard":true}`, `{"count":-1,"bytes":1}`, `{"bytes":-1}`, `{"count":1.5}`, `{"count":"1"}`, `{"bytes":9007199254740992}`, `{"count":1,"soft":true}`, `[`} {
 		s.do("PUT /v1/quotas/app"+withJSONBody+body).fails(400, wire.BadArguments)
 	}
 	if s.bytes() != before {
@@ -119,4 +119,10 @@ func TestSessionsAreKilledByAddressAndName(t *testing.T) {
 		}
 	}
 	s.do("GET /v1/sessions").wantBody(`{"sessions":[],"next":""}` + "\n")
+}
+
+func TestAQuotaCanBeReadBeforeItsZnodeExists(t *testing.T) {
+	s := start(t)
+	set := s.do("PUT /v1/quotas/app" + withJSONBody + `{"count":2}`).is(200)
+	s.do("GET /v1/quotas/app").is(200).wantBody(set.body)
 }

@@ -113,33 +113,33 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 	})
 }
 
-// limits.Table.CloseStalled closes an HTTP/2 connection on which a large response is blocked by flow control.
+// limits.Table.CloseStalled closes an HTTP/2 connection on which a response is blocked by flow control, and keeps one
+// whose response has been sent.
 func TestCloseStalledClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T) {
-	withConnections(t, func(c *testClients, dial func() *wireConn) {
-		protocols := new(http.Protocols)
-		protocols.SetUnencryptedHTTP2(true)
-		transport := &http.Transport{
-			Protocols: protocols, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 10},
-			DialContext: func(context.Context, string, string) (net.Conn, error) { return dial(), nil },
-		}
-		defer transport.CloseIdleConnections()
-		send := func(method, body string) *http.Response {
-			r, _ := http.NewRequestWithContext(c.t.Context(), method, "http://localhost/v1/znodes/large", strings.NewReader(body))
-			response, err := transport.RoundTrip(r)
+	for target, stalls := range map[string]bool{
+		"/v1/znodes/large":             true,
+		"/v1/znodes/large?format=json": true,
+		"/v1/znodes/small":             false,
+		"/v1/watch/small":              false,
+	} {
+		withConnections(t, func(c *testClients, dial func() *wireConn) {
+			c.do(operator, "PUT /v1/znodes/large\n\n"+strings.Repeat("x", 200_000)).is(201)
+			c.do(operator, "PUT /v1/znodes/small\n\nx").is(201)
+			h2 := transport(c.t, "h2c")
+			h2.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 10}
+			h2.DialContext = func(context.Context, string, string) (net.Conn, error) { return dial(), nil }
+			response, err := (&http.Client{Transport: h2}).Get("http://localhost" + target)
 			if err != nil {
-				c.t.Fatalf("%s over HTTP/2 failed: %v, want a response", method, err)
+				c.t.Fatalf("GET %s over HTTP/2 failed: %v, want a response", target, err)
 			}
-			return response
-		}
-		send("PUT", strings.Repeat("x", 200_000)).Body.Close()
-		response := send("GET", "")
-		defer response.Body.Close()
+			defer response.Body.Close()
 
-		ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
-		defer cancel()
-		httpapi.LimitsOf(c.api).CloseStalled(ctx, 2*time.Second)
-		if data, err := io.ReadAll(response.Body); err == nil {
-			c.t.Errorf("the connection stayed open and delivered %d bytes, want CloseStalled to close it", len(data))
-		}
-	})
+			ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
+			defer cancel()
+			httpapi.LimitsOf(c.api).CloseStalled(ctx, 2*time.Second)
+			if closed := c.usage(limits.Connections).InUse == 0; closed != stalls {
+				c.t.Errorf("after GET %s, the connection is closed = %t, want %t", target, closed, stalls)
+			}
+		})
+	}
 }

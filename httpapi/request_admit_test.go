@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -237,4 +238,96 @@ func TestClientsAreListedAndSorted(t *testing.T) {
 	for _, query := range []string{"sort=size", "sort=", "limit=0", "limit=10001"} {
 		s.do("GET /v1/clients?"+query).fails(400, wire.BadArguments)
 	}
+}
+
+// exhaust makes the hog hold all of the given pools, including their headroom, until release is called.
+func (c *testClients) exhaust(pools ...limits.Pool) (release func()) {
+	claim := new(limits.Claim)
+	table := httpapi.LimitsOf(c.api)
+	table.Open(claim, limits.ClientID{Address: netip.MustParseAddr(hog)}, time.Now())
+	for _, p := range pools {
+		claim.Force(p, 10*table.Limit(p))
+	}
+	return claim.Close
+}
+
+// A request is throttled, before it is proposed, exactly if a pool that it needs is exhausted and it has no lane.
+func TestWhichRequestsAnExhaustedPoolRejects(t *testing.T) {
+	type pools = []limits.Pool
+	withClients(t, withSuperuser, func(c *testClients) {
+		root := basic("root")
+		createChildren(c.server, 2000, 0)
+		c.apply(znode.PutOp(znode.MustPath("/big"), strings.Repeat("x", 100<<10)))
+		c.do(operator, "PUT /v1/quotas/"+strings.Repeat("q", limits.FreeBytes)+root+jsonBody+`{"count":1}`).is(200)
+		tag := c.do(operator, getApp).header["ETag"][0] //nolint:staticcheck // The handler uses this spelling.
+		id := c.session(hog).ID
+		renewAll := "POST /v1/keepalive\n\n[" + strings.Repeat(`"`+id+`",`, 600) + `"` + id + `"]`
+		for _, row := range []struct {
+			exhausted pools
+			request   string
+			status    int
+		}{
+			{pools{limits.Bytes}, "PUT /v1/znodes/small\n\nx", 201},
+			{pools{limits.Bytes}, "GET /v1/znodes/big?format=json", 429},
+			{pools{limits.Bytes}, txn(`{"op":"get","path":"/big"}`), 429},
+			{pools{limits.Bytes}, txn(`{"op":"children","path":"/app"}`), 429},
+			{pools{limits.Bytes}, txn(`{"op":"exists","path":"/app"}`, `{"op":"exists","path":"/big"}`), 200},
+			{pools{limits.Bytes}, renewAll, 200},
+			{pools{limits.Bytes}, "GET /v1/quotas?all=true", 200},
+			{pools{limits.Bytes, limits.OperatorLane}, "GET /v1/quotas?all=true", 429},
+			{pools{limits.Requests}, "GET /v1/cluster" + root, 200},
+			{pools{limits.Requests, limits.RenewalLane}, "POST /v1/sessions/" + id + "/keepalive", 429},
+			{pools{limits.Streams}, "PUT /v1/snapshot" + root, 429},
+			{pools{limits.StreamPaths}, "GET /v1/watch/big?once=true&since=0", 200},
+			{pools{limits.LargeWrites}, "PUT /v1/znodes/big\n\n" + strings.Repeat("x", 100<<10), 429},
+			{pools{limits.LargeWrites}, "PUT /v1/znodes" + strings.Repeat("/a", 100) + "?parents=true", 429},
+			{pools{limits.LargeWrites}, txn(slices.Repeat([]string{`{"op":"children","path":"/app"}`}, 5)...), 429},
+			{pools{limits.LargeWrites}, txn(slices.Repeat([]string{`{"op":"delete","path":"/big","recursive":true}`}, 40)...), 429},
+			{pools{limits.LargeWrites}, checkApp(tag), 429},
+			{pools{limits.SmallWrites}, "DELETE /v1/sessions/" + id, 204},
+		} {
+			release := c.exhaust(row.exhausted...)
+			asked := c.Asked()
+			begun := time.Now()
+			a := c.do(hog, row.request)
+			release()
+			if a.status != row.status || a.status == 429 && c.Asked() != asked || time.Since(begun) > limits.MaxQueueWait {
+				t.Errorf("without %v, %.90q returned %d after %d proposals and %s, want %d within %s",
+					row.exhausted, row.request, a.status, c.Asked()-asked, time.Since(begun), row.status, limits.MaxQueueWait)
+			}
+		}
+	})
+}
+
+// A request that waits for its client or for a lock holds only the resources that it still needs.
+func TestWaitingRequestsReturnWhatTheyNoLongerNeed(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		holder := c.session(modest)
+		c.do(modest, "POST /v1/locks/lock"+as(holder)).is(200)
+		c.flood(hog, 1, "POST /v1/locks/lock?wait=1m"+as(c.session(hog))+"\n\n"+strings.Repeat("x", 2*limits.FreeBytes))
+		c.flood(hog, 1, "PUT /v1/znodes/a\nUnread: true")
+		c.flood(hog, 1, "POST /v1/keepalive\nUnread: true\n\n"+holder.ID)
+		for _, p := range []limits.Pool{limits.Bytes, limits.SmallWrites, limits.LiveLeases} {
+			if used := c.usage(p).InUse; used != 0 {
+				t.Errorf("%d units of %s are in use, want 0", used, p)
+			}
+		}
+	})
+}
+
+// When the reserve of a full state runs low, the rest of it is kept for clients with few sessions.
+func TestAScarceReserveIsKeptForLightClients(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		first := c.session(hog)
+		for range 10 {
+			c.session(hog)
+		}
+		createChildren(c.server, 2, 1<<20)
+		full := *c.state()
+		full.Settings.QuotaBytes = 1
+		c.Fail(apitest.Faults{Old: &full})
+		c.do(hog, "POST /v1/sessions").fails(429, wire.Throttled)
+		c.do(hog, "DELETE /v1/znodes/app/0000000"+as(first)).is(204)
+		c.session(modest)
+	})
 }

@@ -14,7 +14,7 @@ func TestParseIdempotencyKey(t *testing.T) {
 	for value, want := range map[string]string{
 		"a": "a", `"a"`: "a", " a\t": "a", ` "a" `: "a", "!~": "!~", `a\b`: `a\b`, "550e8400-e29b-41d4-a716-446655440000": "550e8400-e29b-41d4-a716-446655440000",
 		long: long, `"` + long + `"`: long, "a,b": "a,b", "'a'": "'a'",
-		"": "", `""`: "", `"`: "", " ": "", `"a`: "", `a"`: "", `a"b`: "", `"a"b"`: "", `"a" "b"`: "", "a b": "", `"a b"`: "", "a\tb": "",
+		"": "", `""`: "", `"`: "", " ": "", `"ab`: "", `ab"`: "", `a"b`: "", `"a"b"`: "", `"a" "b"`: "", "a b": "", `"a b"`: "", "a\tb": "",
 		"ä": "", "\x7f": "", "\xff": "", long + "k": "", `"` + long + `k"`: "", `"a", "b"`: "",
 	} {
 		key, err := parseKey(value)

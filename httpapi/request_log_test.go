@@ -1,7 +1,9 @@
 package httpapi_test
 
 import (
+	"context"
 	"encoding/json"
+	"io"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -15,9 +17,11 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/sessions/audit"
+	"holt/sessions/limits"
 	"holt/sessions/login"
 	"holt/tests/testutil"
 	"holt/tests/tier"
@@ -120,7 +124,7 @@ func TestInvalidRequestIDsAreIgnored(t *testing.T) {
 		}
 	}
 	s.do("GET /v1/limits\nX-Request-Id: "+strings.Repeat("x", 64)).has("X-Request-Id", strings.Repeat("x", 64))
-	s.do("GET /v1/nothing\nX-Request-Id: refused-too").is(404).has("X-Request-Id", "refused-too")
+	s.do("GET /v1/nothing\nX-Request-Id: az-AZ-09").is(404).has("X-Request-Id", "az-AZ-09")
 }
 
 func TestAccessLogIsOffByDefault(t *testing.T) {
@@ -185,13 +189,16 @@ type auditedServer struct {
 	checked int // the number of lines that next has returned
 }
 
-func startAudited(t *testing.T) *auditedServer {
+func startAudited(t *testing.T, change ...func(*apitest.Config)) *auditedServer {
 	s := &auditedServer{}
 	log := audit.New(audit.Config{Destination: &s.output, Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(log.Close)
 	s.server = start(t, func(c *apitest.Config) {
 		c.Audit, c.Login.Super = log, acl.DigestOf("root", "root").Name
 		c.Login.Users = &fakeUsers{of: map[string]string{"ann": "ann", "bob": "bob", "cid": "topsecret-password"}}
+		for _, f := range change {
+			f(c)
+		}
 	})
 	return s
 }
@@ -369,5 +376,86 @@ func TestAuditLogRecordsAccountsAndPolicies(t *testing.T) {
 	s.do("PUT /v1/znodes/pay\nAuthorization: Bearer " + token).is(403)
 	if r := s.next(); r.User != "dan" || r.Result != "no_auth" || strings.Contains(s.output.String(), token) {
 		t.Errorf("the denial is recorded as %+v, want no_auth for dan and no token in the log:\n%s", r, s.output.String())
+	}
+}
+
+// Each request gets one line with the fields that apply to it, or none if it is neither a write nor a denial.
+func TestAuditLinesDescribeEachKindOfRequest(t *testing.T) {
+	s := startAudited(t, withAccounts, func(c *apitest.Config) { c.Login.Users = nil })
+	root := basic("root")
+	s.do("PUT /v1/znodes/app" + basic("eve")).is(201)
+	s.expect(audit.Record{UnverifiedUser: "eve", Op: "put", Paths: []string{"/app"}, Result: "ok"})
+	s.do("GET /v1/znodes/none").is(404)
+	s.do("PUT /v1/znodes/app\nIf-Match: *").is(200)
+	s.expect(audit.Record{Op: "txn", Ops: []string{"check", "set"}, Paths: []string{"/", "/app"}, Result: "ok"})
+	checks := strings.Repeat(`{"op":"check","path":"/app","document":`+s.documentTag()+`},`, 9)
+	s.do(txn(checks + `{"op":"create","path":"/b"}`)).is(200)
+	s.expect(audit.Record{Op: "txn", Ops: []string{"create"}, Paths: []string{"/b"}, Result: "ok"})
+	s.do("POST /v1/znodes/none/n-?mode=persistent_sequential").is(404)
+	if r := s.next(); r.Result != "no_node" {
+		t.Errorf("a sequential znode without a parent is recorded as %+v, want no_node", r)
+	}
+
+	s.putUser("ann", root+"\nIf-Match: *", `{"groups":["pay"]}`).is(404)
+	if r := s.next(); r.FailedPath != "" || r.Change.GroupsAdded != nil {
+		t.Errorf("a rejected change is recorded as %+v with %+v, want no path and no added groups", r, r.Change)
+	}
+	s.addUser("ann")
+	s.next()
+	token := read[wire.IssuedToken](s.do("POST /v1/users/ann/tokens" + root + jsonBody + `{"ttl":"1h"}`).is(201))
+	if got := s.next().Change.TokenExpires; !got.Equal(token.Expires) {
+		t.Errorf("the recorded expiry is %s, want %s", got, token.Expires)
+	}
+	s.Fail(apitest.Faults{State: command.ErrBehind, Linearizable: command.ErrNoLeader})
+	s.do("GET /v1/snapshot" + basic("ann")).is(503) // The login has not failed.
+	s.Fail(apitest.Faults{Propose: command.ErrNoLeader})
+	s.do("POST /v1/sessions").is(503)
+	s.expect(audit.Record{Op: "open_session", Result: "no_leader"})
+	s.Fail(apitest.Faults{})
+
+	first := s.open()
+	s.next()
+	second := read[wire.SessionOpened](s.do("POST /v1/sessions" + as(first)).is(201))
+	s.expect(audit.Record{Op: "open_session", Session: second.Owner, Result: "ok"})
+	s.do(txn(`{"op":"check_session","owner":"`+first.Owner+`"}`, `{"op":"create","path":"/d"}`)).is(200)
+	s.expect(audit.Record{Op: "txn", Ops: []string{"check_session", "create"}, Paths: []string{"", "/d"}, Result: "ok"})
+	s.do("PUT /v1/znodes/closed?acl=world:anyone:w").is(201)
+	s.next()
+	s.do(setWatch(first, "/closed", "data")).is(403)
+	if r := s.next(); !slices.Equal(r.Paths, []string{"/closed"}) {
+		t.Errorf("a denied watch is recorded as %+v, want the path /closed", r)
+	}
+	s.Expire(ownerOf(t, first))
+	s.do("PUT /v1/znodes/e" + as(first)).is(410)
+	s.expect(audit.Record{Op: "put", Paths: []string{"/e"}, Session: first.Owner, Result: "session_expired"})
+}
+
+// The client of a download that was cut off may have a part of the data.
+func TestAnInterruptedBackupIsAuditedAsAnUnknownOutcome(t *testing.T) {
+	s := startAudited(t)
+	ctx, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
+	c := &testClients{server: s.server, ctx: ctx}
+	call := c.begin("127.0.0.1", "GET /v1/snapshot\nUnread: true"+basic("root"), nil)
+	eventually(t, "the download has begun", func() bool { return c.usage(limits.Backups).InUse == 1 })
+	disconnect()
+	call.wait()
+	s.expect(audit.Record{User: "root", Op: "save_snapshot", Result: "outcome_unknown"})
+}
+
+func TestALoginThatIsRevokedDuringAnImportIsAudited(t *testing.T) {
+	s := startAudited(t, withAccounts)
+	s.addUser("dan")
+	s.next()
+	c := &testClients{server: s.server, ctx: t.Context()}
+	body, upload := io.Pipe()
+	defer upload.Close()
+	call := c.begin("127.0.0.1", "PUT /v1/tree/a"+basic("dan"), body)
+	_, _ = io.WriteString(upload, leaf("/a", "")) // The line ends with the body.
+	s.do("DELETE /v1/users/dan" + basic("root")).is(204)
+	upload.Close()
+	call.wait().is(401)
+	if ops := []string{s.next().Op, s.next().Op}; !slices.Contains(ops, "login") {
+		t.Errorf("the audit log has the ops %q, want a failed login", ops)
 	}
 }

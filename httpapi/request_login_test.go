@@ -198,3 +198,12 @@ func TestAStreamEndsWhenItsCertificateExpires(t *testing.T) {
 		t.Errorf("the stream ended at %s, want it to last until the certificate expires at %s", time.Now(), expiry)
 	}
 }
+
+func TestAmbiguousOrUnknownAuthorizationIsRejected(t *testing.T) {
+	s := start(t)
+	for _, header := range []string{basic("ann") + basic("bob"), "\nAuthorization: Negotiate abc"} {
+		if p := s.do("GET /v1/whoami"+header).fails(401, wire.AuthFailed); !strings.Contains(p.Detail, "one Authorization header") {
+			t.Errorf("%q returned %q, want it to ask for one Authorization header", header, p.Detail)
+		}
+	}
+}

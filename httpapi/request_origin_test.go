@@ -2,8 +2,10 @@ package httpapi_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
@@ -186,4 +188,32 @@ func TestAnOriginWithACustomSchemeCanBeListed(t *testing.T) {
 			t.Errorf("the detail for %s is %q, want no advice to list it, because that origin cannot be listed", origin, p.Detail)
 		}
 	}
+}
+
+// The host in a member's URL is accepted from a second after the member is added until a second after it is removed.
+func TestAcceptedHostsFollowTheMembership(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		for _, row := range []struct {
+			others []httpapi.Member
+			status int
+		}{{nil, 421}, {[]httpapi.Member{{ID: "n2", URL: "http://n2.example:7070"}}, 200}, {nil, 421}} {
+			c.Fail(apitest.Faults{Others: row.others})
+			time.Sleep(time.Second)
+			w := httptest.NewRecorder()
+			c.api.Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://n2.example/v1/limits", nil))
+			if w.Code != row.status {
+				t.Errorf("with the other members %v, the status is %d, want %d", row.others, w.Code, row.status)
+			}
+		}
+	})
+}
+
+func TestAnyOriginMayReadZnodesButNoDiagnostics(t *testing.T) {
+	withClients(t, func(c *apitest.Config) { c.CORSOrigins = []string{httpapi.AnyOrigin} }, func(c *testClients) {
+		const origin = "\nOrigin: https://app.example"
+		c.do(modest, "HEAD /v1/znodes/"+origin).is(200).has("Access-Control-Allow-Origin", "*")
+		c.do(modest, "OPTIONS /v1/znodes/\nAccess-Control-Request-Method: GET"+origin).
+			has("Access-Control-Allow-Methods", "GET, HEAD").has("Access-Control-Max-Age", "600")
+		c.do(modest, "GET /v1/diagnosis/bundle"+origin).fails(403, wire.CrossOrigin)
+	})
 }

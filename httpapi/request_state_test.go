@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 	"holt/tests/tier"
 )
 
@@ -242,4 +245,74 @@ func TestAMemberOfAnotherClusterSaysSoInIts503(t *testing.T) {
 			t.Errorf("%q returned %s, want it to mention another cluster", request, got)
 		}
 	}
+}
+
+// A lagging member catches up before it refuses a client with a very short timeout, and a linearizable read without a
+// stated timeout outlasts an election.
+func TestReadsWithoutAUsableTimeoutAreNotRefusedEarly(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		c.Fail(apitest.Faults{Hold: true, NoLeader: true})
+		hurried := c.begin(modest, "GET /v1/znodes/\nHolt-Zxid: 1\nPrefer: timeout-ms=1", nil)
+		linearizable := c.begin(modest, "POST /v1/sync", nil)
+		time.Sleep(time.Second)
+		c.Fail(apitest.Faults{})
+		c.do(operator, "PUT /v1/znodes/a").is(201)
+		hurried.wait().is(200)
+		linearizable.wait().is(200)
+	})
+}
+
+// A response that has been read keeps no old state, so its connection is never closed as that of a slow reader.
+func TestFinishedResponsesDoNotCountAsSlowReaders(t *testing.T) {
+	tier.Slow(t)
+	s := start(t)
+	createChildren(s, 3, 0)
+	overwrite := znode.PutOp(znode.MustPath("/big"), strings.Repeat("x", 8<<20))
+	for range 20 {
+		s.apply(overwrite)
+		s.do("GET /v1/tree/app?include=data").is(200)
+		s.run(strings.Repeat(`{"op":"children","path":"/app"}`+"\n", 3))
+	}
+	if log := s.log.String(); strings.Contains(log, "slow reader") {
+		t.Errorf("the log is %s, want no slow reader", log)
+	}
+}
+
+// Stalled backups, and pipelines that stall after their first results, count against the limit on old states.
+func TestStalledBackupsAndPipelinesAreDisconnectedAsSlowReaders(t *testing.T) {
+	tier.Slow(t)
+	const list = `{"op":"children","path":"/"}` + "\n"
+	data := strings.Repeat("x", 12<<20)
+	for _, route := range []string{"/v1/snapshot", "/v1/pipeline"} {
+		withConnections(t, func(c *testClients, dial func() *wireConn) {
+			c.t.Cleanup(func() { time.Sleep(time.Second) }) // net/http lingers before it closes a connection with an unread body.
+			for range limits.MaxBackups {
+				c.apply(znode.PutOp(znode.MustPath("/a"), data))
+				c.apply(znode.PutOp(znode.MustPath("/b"), data))
+				conn := dial()
+				if route == "/v1/snapshot" {
+					conn.sendLines("GET /v1/snapshot HTTP/1.1", "Host: localhost", "")
+				} else {
+					conn.send("POST /v1/pipeline HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000000\r\n\r\n" + list)
+					readUntil(c.t, conn.in, `"ok"`)
+					conn.send(`{"op":"get","path":"/a"}` + "\n")
+				}
+				synctest.Wait()
+			}
+			if log := c.log.String(); !strings.Contains(log, "disconnected a slow reader") {
+				t.Errorf("with stalled clients of %s, the log is %q, want a disconnected slow reader", route, log)
+			}
+		})
+	}
+}
+
+// hourAheadReader belongs to a cluster whose time is an hour ahead of this member's clock.
+type hourAheadReader struct{ service.Reader }
+
+func (hourAheadReader) Now() time.Time { return time.Now().Add(time.Hour) }
+
+func TestTheClustersTimeDecidesWhatIsInTheFuture(t *testing.T) {
+	s := startWithHistory(t, func(c *apitest.Config) { c.Reader = hourAheadReader{c.Reader} })
+	s.do("PUT /v1/znodes/a").is(201)
+	s.do("GET /v1/znodes/a?at=" + time.Now().Add(time.Hour).UTC().Format(time.RFC3339)).is(200)
 }

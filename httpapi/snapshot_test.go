@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi"
@@ -15,6 +18,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -327,4 +331,135 @@ func TestOversizedBackupErrorLinksToTheManual(t *testing.T) {
 	if p := c.readResponse("PUT").fails(413, wire.TooLarge); !strings.Contains(p.Detail, "docs/backups.md#") {
 		t.Errorf("the detail is %q, want a link to the manual", p.Detail)
 	}
+}
+
+// A restore of the cluster's own backup returns a deleted subtree with its policy, unless keep_access is set. The response
+// says which happened.
+func TestARestoredSubtreeGetsItsPolicyBack(t *testing.T) {
+	for _, row := range []struct {
+		query, policies string
+		status          int
+	}{{"", `{"returned":["/team"]}`, 403}, {"&keep_access=true", `{"differing":["/team"]}`, 200}} {
+		s := start(t, withSuperuser)
+		root := basic("root")
+		s.do("PUT /v1/znodes/team").is(201)
+		s.setPolicy("/team", modelGrants{"ann": "r"})
+		s.setPolicy("/other", modelGrants{"ann": "r"})
+		backup := s.bytes()
+		s.do("DELETE /v1/policies/team" + root).is(204)
+		s.do("DELETE /v1/znodes/team").is(204)
+		if body := s.put("?replace=true"+row.query+root, backup).is(200).body; !strings.Contains(body, row.policies) {
+			t.Errorf("the restore with %q returned %s, want the policies %s", row.query, body, row.policies)
+		}
+		s.do("GET /v1/znodes/team").is(row.status)
+	}
+}
+
+// A refused restore says why. Quotas, unlike policies and accounts, can be restored without a superuser.
+func TestARefusedRestoreNamesItsCause(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/quotas/a" + jsonBody + `{"count":1}`).is(200)
+	backup := s.bytes()
+	exhausted := *s.state()
+	exhausted.Zxid = znode.MaxRestoredZxid + 1
+	var unusable strings.Builder
+	if err := exhausted.Encode(&unusable); err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range []struct{ options, body, detail string }{
+		{"?exact_import=true&with_access=true", backup, "excludes"},
+		{"?exact_import=true&keep_access=true", backup, "excludes"},
+		{"?exact_import=true", backup, "not converted"},
+		{"\nContent-Encoding: gzip", backup, "gzip"},
+		{"", "another format", "not a valid backup"},
+		{"", unusable.String(), "not a valid backup"},
+	} {
+		if p := s.put(row.options, row.body).fails(400, wire.BadArguments); !strings.Contains(p.Detail, row.detail) {
+			t.Errorf("the restore with %q returned %q, want it to contain %q", row.options, p.Detail, row.detail)
+		}
+	}
+	old := *s.state()
+	old.Rules = znode.Version8Rules
+	s.Fail(apitest.Faults{Old: &old})
+	s.put("?exact_import=true", backup).fails(503, wire.Behind)
+	s.Fail(apitest.Faults{Propose: znode.ErrStateTooLarge})
+	s.put("", backup).fails(507, wire.QuotaExceeded)
+	s.Fail(apitest.Faults{})
+	s.put("", backup).is(200)
+}
+
+// A restore is refused if its user is removed or its session ends during the upload.
+func TestARestoreChecksItsCallerAgainAfterTheUpload(t *testing.T) {
+	for removed, status := range map[string]int{"/v1/users/ann": 401, "/v1/sessions/s1": 410} {
+		withClients(t, withAccounts, func(c *testClients) {
+			session := c.session(operator)
+			c.do(operator, "PUT /v1/users/ann"+basic("root")+jsonBody+`{"password":"ann","groups":["superusers"]}`).is(201)
+			body, upload := io.Pipe()
+			call := c.begin(operator, "PUT /v1/snapshot"+basic("ann")+as(session), body)
+			_, _ = io.WriteString(upload, c.bytes())
+			synctest.Wait()
+			c.do(operator, "DELETE "+removed+basic("root")).is(204)
+			upload.Close()
+			call.wait().is(status)
+		})
+	}
+}
+
+// A download that makes progress and a slow restore outlast the timeout of a response. A stalled upload ends at its
+// timeout, or at once when the member shuts down. The access log does not change this.
+func TestBackupsAndRestoresHaveTheirOwnDeadlines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) {
+			c.AccessLog = true
+			c.Logger = slog.New(slog.NewTextHandler(&testutil.Buffer{}, nil))
+			c.Restore = func(context.Context, *znode.State, bool) (znode.Zxid, error) {
+				time.Sleep(2 * httpapi.DefaultAnswerTimeout)
+				return 7, nil
+			}
+		})
+		w.do("create /a " + strings.Repeat("x", 400<<10))
+		res := w.sendRequest(t.Context(), "/v1/snapshot")
+		defer res.Body.Close()
+		var backup strings.Builder
+		var err error
+		for err == nil {
+			time.Sleep(httpapi.DefaultAnswerTimeout / 3)
+			_, err = io.CopyN(&backup, res.Body, 64<<10)
+		}
+		if err != io.EOF {
+			t.Fatalf("the slow download ended with %v, want EOF", err)
+		}
+		upload := func(body string, limit time.Duration) net.Conn {
+			conn, err := w.dial()
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			_ = conn.SetDeadline(time.Now().Add(limit))
+			fmt.Fprintf(conn, "PUT /v1/snapshot?replace=true HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", backup.Len(), body)
+			synctest.Wait()
+			return conn
+		}
+		readUntil(t, upload(backup.String(), time.Hour), " 200 ")
+		readUntil(t, upload("holt", time.Hour), " 400 ")
+		stalled := upload("holt", time.Second)
+		w.api.EndStreams()
+		readUntil(t, stalled, " 503 ")
+	})
+}
+
+// HTTP/2 resets a stream as soon as its deadline passes, even if nothing is being written.
+func TestASlowRestoreIsAnsweredOverHTTP2(t *testing.T) {
+	withConnections(t, func(c *testClients, dial func() *wireConn) {
+		h2 := transport(c.t, "h2c")
+		h2.DialContext = func(context.Context, string, string) (net.Conn, error) { return dial(), nil }
+		r, _ := http.NewRequestWithContext(c.ctx, "PUT", "http://localhost/v1/snapshot?replace=true", strings.NewReader(c.bytes()))
+		c.Fail(apitest.Faults{Hold: true})
+		defer time.AfterFunc(httpapi.MaxRestoreWait/2, func() { c.Fail(apitest.Faults{}) }).Stop()
+		res, err := h2.RoundTrip(r)
+		if err != nil || res.StatusCode != 200 {
+			c.t.Fatalf("the restore returned %v, %v, want 200", res, err)
+		}
+		res.Body.Close()
+	})
 }

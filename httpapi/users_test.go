@@ -194,7 +194,7 @@ func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann")
 	token, before := s.addToken("ann").Secret, s.state().Digest()
-	for _, name := range []string{"root", "member%20of%20the%20cluster", "a:b", "a%1b%5b2J", "a%E2%80%AEb", "a,b", "a%2Fb", "a%20b", "%2e%2e", "%ff", strings.Repeat("n", 129)} {
+	for _, name := range []string{"root", "member%20of%20the%20cluster", "a:b", "a%1b%5b2J", "a%E2%80%AEb", "a,b", "a%2Fb", "a%20b", "%2e", "%2e%2e", token, "%ff", strings.Repeat("n", 129)} {
 		s.putUser(name, basic("root"), `{"password":"x"}`).fails(400, wire.BadArguments)
 	}
 	tooManyGroups := make([]string, znode.MaxAccountGroups+1)
@@ -212,6 +212,9 @@ func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
 	}
 	s.putUser("ann", basic("root")+"\nIf-None-Match: *", `{}`).fails(412, wire.UserExists)
 	s.putUser("bob", basic("root")+"\nIf-Match: *", `{}`).fails(404, wire.NoUser)
+	s.putUser("ann", basic("root")+"\nIf-Match: \"1\"", `{}`).fails(400, wire.BadArguments)
+	s.putUser("ann", basic("root")+"\nIf-None-Match: *\nIf-None-Match: *", `{}`).fails(400, wire.BadArguments)
+	s.do("GET /v1/users/a:b"+basic("root")).fails(400, wire.BadArguments)
 	s.do("DELETE /v1/users/bob"+basic("root")).fails(404, wire.NoUser)
 	s.do("POST /v1/users/bob/tokens"+basic("root")).fails(404, wire.NoUser)
 	if p := s.do("DELETE /v1/users/ann/tokens/"+token+basic("root")).fails(404, wire.NoToken); strings.Contains(p.Detail, token) {
@@ -467,4 +470,138 @@ func TestTheSuperusersPasswordInTheUsersFileIsExplained(t *testing.T) {
 			t.Errorf("the password %q returned %q, want HOLT_SUPER to be mentioned = %t", password, p.Detail, explained)
 		}
 	}
+}
+
+// Tokens have the requested lifetime, and the responses about accounts describe their current state.
+func TestResponsesDescribeAccountsAndTokens(t *testing.T) {
+	withClients(t, func(c *apitest.Config) {
+		withAccounts(c)
+		c.Login.Users = &namedFileUsers{}
+	}, func(c *testClients) {
+		const ann = `{"name":"ann","groups":["pay"],"has_password":true,"tokens":0}`
+		root := basic("root")
+		c.do(operator, "PUT /v1/users/ann"+root+jsonBody+`{"password":"ann","groups":["pay"]}`).is(201).wantBody(ann + "\n")
+		c.do(operator, "GET /v1/users"+root).wantBody(`{"users":[` + ann + `],"superuser":"root","file_users":["fay"]}` + "\n")
+		for _, ttl := range []time.Duration{time.Millisecond, time.Hour, service.MaxTokenTTL} {
+			token := read[wire.IssuedToken](c.do(operator, "POST /v1/users/ann/tokens"+root+jsonBody+fmt.Sprintf(`{"ttl":%q}`, ttl)).is(201))
+			if !token.Created.Equal(time.Now()) || time.Until(token.Expires) != ttl {
+				t.Errorf("the token is %+v, want one that was created now and expires in %s", token.Token, ttl)
+			}
+		}
+	})
+}
+
+// namedFileUsers is a users file that lists the name fay.
+type namedFileUsers struct{ fakeUsers }
+
+func (*namedFileUsers) Names() []string { return []string{"fay"} }
+
+// A user can neither learn about another account nor change it, and a token cannot issue credentials.
+func TestAUserManagesOnlyItsOwnCredentials(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann")
+	s.addUser("bob")
+	token := s.addToken("ann")
+	for _, request := range []string{
+		"GET /v1/users/ann" + basic("bob"),
+		"DELETE /v1/users/nobody" + basic("bob"),
+		"DELETE /v1/users/ann/tokens/0000" + basic("bob"),
+		"POST /v1/users/ann/tokens" + bearer(token.Secret),
+	} {
+		s.do(request).fails(403, wire.NoAuth)
+	}
+	s.do("DELETE /v1/users/nobody/tokens/0000"+basic("root")).fails(404, wire.NoUser)
+	s.do("DELETE /v1/users/ann/tokens/" + token.ID + bearer(token.Secret)).is(204)
+	s.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
+	s.do("DELETE /v1/users/ann"+basic("root")).fails(503, wire.NoLeader)
+}
+
+// Once an account exists, the group superusers can manage accounts on a member without HOLT_SUPER.
+func TestTheSuperusersGroupManagesAccountsWithoutHoltSuper(t *testing.T) {
+	first := start(t, withAccounts)
+	first.addUser("ann", acl.Superusers)
+	s := start(t, func(c *apitest.Config) { *c = first.Config() })
+	s.do("GET /v1/users/bob"+basic("ann")).fails(404, wire.NoUser)
+	s.putUser("bob", basic("ann"), `{}`).is(201)
+	detail := s.do("GET /v1/snapshot").fails(403, wire.NoAuth).Detail
+	if !strings.Contains(detail, "has an account") || !strings.Contains(detail, "group superusers may also") {
+		t.Errorf("the denial is %q, want its cause and the group that is permitted", detail)
+	}
+}
+
+// A change of credentials is acknowledged when every ready member has applied it, so the old ones then work nowhere.
+func TestAnAccountChangeWaitsForEveryReadyMember(t *testing.T) {
+	withClients(t, withAccounts, func(c *testClients) {
+		for _, ready := range []bool{false, true} {
+			c.Fail(apitest.Faults{Reports: map[string]httpapi.Report{"n2": {Ready: ready}}})
+			call := c.flood(operator, 1, "PUT /v1/users/ann"+basic("root")+jsonBody+`{"password":"new"}`)[0]
+			if call.finished() == ready {
+				t.Errorf("with a lagging member whose readiness is %t, finished = %t, want the opposite", ready, ready)
+			}
+			call.wait()
+		}
+	})
+}
+
+// rejectingProposer rejects every transaction at its first op, as the state machine does at a limit or after a race.
+type rejectingProposer struct {
+	service.Proposer
+	rejection znode.OpResult // the zero value lets transactions pass
+}
+
+func (p *rejectingProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
+	r := p.rejection
+	if r.Code == znode.OK {
+		return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
+	}
+	r.Path = txns[0].Ops[0].Path
+	return []*znode.Result{{Code: r.Code, Ops: []znode.OpResult{r}}}, nil
+}
+
+// A rejected change of an account, a policy or a quota is never acknowledged, and its error names the cause.
+func TestRejectedChangesOfAccessNameTheirCause(t *testing.T) {
+	proposer := &rejectingProposer{}
+	withClients(t, func(c *apitest.Config) {
+		withAccounts(c)
+		proposer.Proposer = c.Proposer
+		c.Proposer = proposer
+	}, func(c *testClients) {
+		root := basic("root")
+		setUser := "PUT /v1/users/ann" + root + jsonBody + `{}`
+		addToken := "POST /v1/users/ann/tokens" + root
+		setPolicy := "PUT /v1/policies/a" + root + aclBody(modelGrants{"": "r"})
+		c.do(operator, setUser).is(201)
+		revoke := "DELETE /v1/users/ann/tokens/" + read[wire.IssuedToken](c.do(operator, addToken)).ID + root
+		full := znode.OpResult{Code: znode.QuotaExceeded, Limit: znode.CountLimit}
+		overShare := znode.OpResult{Code: znode.QuotaExceeded, Limit: znode.ShareLimit}
+		for _, row := range []struct {
+			request   string
+			rejection znode.OpResult
+			status    int
+			detail    string
+		}{
+			{setUser, full, 507, "50000 accounts"},
+			{addToken, full, 507, "100 tokens"},
+			{addToken, overShare, 507, "its share"},
+			{addToken, znode.OpResult{Code: znode.NoAuth}, 403, "permission denied"},
+			{revoke, znode.OpResult{Code: znode.NoAuth}, 403, "permission denied"},
+			{revoke, znode.OpResult{Code: znode.NoNode}, 404, "no token"},
+			{setPolicy, full, 507, "10000 policies"},
+			{setPolicy, overShare, 507, "its share"},
+			{"PUT /v1/quotas/a" + root + jsonBody + `{"count":1}`, full, 507, "10000 quotas"},
+		} {
+			proposer.rejection = row.rejection
+			if body := c.do(operator, row.request).is(row.status).body; !strings.Contains(body, row.detail) {
+				t.Errorf("%q returned %s, want it to contain %q", row.request, body, row.detail)
+			}
+		}
+	})
+}
+
+// The accounts of others do not keep a user without one from protecting a znode and using it in the same transaction.
+func TestADigestLoginWorksBesideAccounts(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann")
+	s.do("POST /v1/txn" + basic("bob") + jsonBody +
+		`{"ops":[{"op":"create","path":"/a","acl":[{"scheme":"auth","id":"","perms":"w"}]},{"op":"set","path":"/a","data":""}]}`).is(200)
 }

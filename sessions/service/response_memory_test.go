@@ -3,7 +3,9 @@ package service_test
 import (
 	"errors"
 	"testing"
+	"time"
 
+	"holt/sessions/limits"
 	"holt/sessions/service"
 )
 
@@ -24,5 +26,26 @@ func TestResponseMemoryReservesOnlyTheBytesThatItDoesNotYetHold(t *testing.T) {
 	}
 	if err := m.Add(size, func(int) error { return full }); !errors.Is(err, full) || m.Reserved() != taken {
 		t.Errorf("Add() = %v and holds %d bytes, want %v and %d", err, m.Reserved(), full, taken)
+	}
+}
+
+// The response to an applied write counts against the pool, even a full one, until it is released. A small one is free.
+func TestChargedResponsesCountUntilTheyAreReleased(t *testing.T) {
+	const size = 1 << 20
+	table, err := limits.New(limits.Config{MaxBytes: size / 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &service.Caller{Claim: new(limits.Claim)}
+	table.Open(c.Claim, c.Client(), time.Now())
+	defer c.Claim.Close()
+	var m service.ResponseMemory
+	for _, row := range []struct{ size, want int }{{size, size}, {size, size}, {limits.FreeBytes, 0}} {
+		m.Charge(c, row.size)
+		charged := table.InUse(limits.Bytes)
+		m.Release(c)
+		if left := table.InUse(limits.Bytes); charged != int64(row.want) || left != 0 {
+			t.Errorf("a response of %d bytes holds %d, and %d after its release, want %d and 0", row.size, charged, left, row.want)
+		}
 	}
 }

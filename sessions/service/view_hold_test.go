@@ -3,6 +3,8 @@ package service
 import (
 	"slices"
 	"testing"
+
+	"holt/raftfsm/znode"
 )
 
 // Slow readers keep old states of the tree in memory. When those states exceed the memory budget, only the reader that
@@ -25,5 +27,31 @@ func TestOnlyTheReaderThatHasStalledLongestIsCutOff(t *testing.T) {
 	holds[0].Renew()
 	if evicted := add(); len(evicted) != 1 || evicted[0] != holds[1] || !slices.Contains(set.holds, holds[len(holds)-1]) {
 		t.Errorf("of the readers %v, %v were evicted and %v remain, want only the second evicted and the last among the remaining ones", holds, evicted, set.holds)
+	}
+}
+
+// A new reader displaces a stalled one, which is aborted and cannot renew its Hold. Readers that finish leave nothing behind.
+func TestANewReaderDisplacesAStalledOne(t *testing.T) {
+	const stateBytes = 1 << 30
+	var s Service
+	var holds []*Hold
+	var aborted []int
+	for i := range maxOldStates + 2 {
+		h := s.Hold(newView(znode.NewMachine().State(), nil), func() { aborted = append(aborted, i) })
+		h.size = stateBytes
+		h.replaced = int64(i-10) * stateBytes // The next state shares nothing with this one.
+		if i == 0 {
+			h.Renew()
+		}
+		holds = append(holds, h)
+	}
+	if !slices.Equal(aborted, []int{0}) || holds[0].Renew() {
+		t.Errorf("the readers %v were aborted, and the first can renew = %t, want [0] and false", aborted, holds[0].Renew())
+	}
+	for _, h := range holds {
+		h.Release()
+	}
+	if n := len(s.holds.holds); n != 0 {
+		t.Errorf("%d holds remain after all were released, want 0", n)
 	}
 }
