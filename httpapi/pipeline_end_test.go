@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi/apitest"
@@ -417,6 +419,44 @@ func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 			}
 			if rest := p.all(); len(rest) != 0 {
 				t.Errorf("got the extra lines %+v, want none", rest)
+			}
+		})
+	}
+}
+
+// When its member becomes sick, a pipeline finishes the line in flight, and ends without applying the waiting ones.
+func TestAPipelineEndsWhenItsMemberBecomesSick(t *testing.T) {
+	var sick sickOnceClosed
+	withClients(t, func(c *apitest.Config) {
+		sick = make(sickOnceClosed)
+		c.Monitor = sick
+	}, func(c *testClients) {
+		call, send := c.feedPipeline("")
+		c.Fail(apitest.Faults{Hold: true})
+		send(set(1))
+		send(set(2))
+		close(sick)
+		synctest.Wait()
+		c.Fail(apitest.Faults{})
+		synctest.Wait()
+		if body := call.Body.String(); !strings.Contains(body, `"answered":1,`) || c.Asked() != 1 {
+			c.t.Errorf("after %d proposals, the response is %s, want one proposal and the end after line 1", c.Asked(), body)
+		}
+	})
+}
+
+// If the process resumed from a pause just before a pipeline or one of its lines arrived, the first line with an
+// idempotency key ends the pipeline. Its client may have repeated that write elsewhere.
+func TestAPipelineEndsAtAKeyedLineAfterAPause(t *testing.T) {
+	for _, beforeOpening := range []bool{true, false} {
+		var resumed atomic.Bool
+		resumed.Store(beforeOpening)
+		withClients(t, func(c *apitest.Config) { c.JustResumed = resumed.Load }, func(c *testClients) {
+			call, send := c.feedPipeline("")
+			resumed.Store(!beforeOpening)
+			send(set(1) + `{"idempotency_key":"k","op":"create","path":"/b"}` + "\n")
+			if body := call.Body.String(); !strings.Contains(body, `"answered":1,"code":"behind"`) {
+				c.t.Errorf("with the pause before the opening = %t, the response is %s, want it to end with behind after line 1", beforeOpening, body)
 			}
 		})
 	}

@@ -51,6 +51,9 @@ func TestLineReader(t *testing.T) {
 			t.Errorf("%q reads as %q, want %q", tt.text, got, want)
 		}
 	}
+	if got := strings.Join(linesOf(strings.NewReader("123456789\nb")), ";"); got != "1 too long;2 b;3 EOF" {
+		t.Errorf("a long line that arrives at once reads as %q, want it to be skipped", got)
+	}
 	broken := io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(io.ErrUnexpectedEOF))
 	if got := strings.Join(linesOf(broken), ";"); got != "1 a;2 unexpected EOF" {
 		t.Errorf("a partial line before an error reads as %q, want line 1 and then the error", got)

@@ -1,15 +1,19 @@
 package httpapi_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 
@@ -233,4 +237,79 @@ func TestPipelineHeaders(t *testing.T) {
 	if p := s.pipeline("h2c", "Content-Type: application/jsonl"); p.res.StatusCode != http.StatusOK {
 		t.Errorf("a pipeline of type application/jsonl returned %s, want 200", p.res.Status)
 	}
+}
+
+// feedPipeline opens a pipeline. send writes text to it, and waits until the server has reacted.
+func (c *testClients) feedPipeline(headers string) (call *pendingCall, send func(text string)) {
+	body, in := io.Pipe()
+	context.AfterFunc(c.ctx, func() { _ = in.Close() })
+	call = c.begin(hog, "POST /v1/pipeline"+headers, body)
+	synctest.Wait()
+	return call, func(text string) {
+		_, _ = io.WriteString(in, text) // A failed write shows up as a missing result.
+		synctest.Wait()
+	}
+}
+
+func TestOpeningAPipelineRenewsItsSession(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		c.feedPipeline(as(c.session(hog)))
+		if n := c.Renewed(); n != 1 {
+			c.t.Errorf("the session was renewed %d times, want 1", n)
+		}
+	})
+}
+
+func TestAPipelineReportsThatAPutKeptTheMode(t *testing.T) {
+	const put = `{"op":"put","path":"/a","data":"","mode":"container"}`
+	s := start(t)
+	s.do("PUT /v1/znodes/a").is(201)
+	if a, _ := s.run(put + "\n" + `{"txn":[` + put + "]}"); strings.Count(a.body, `"mode_applied":false`) != 2 {
+		t.Errorf("the results are %s, want mode_applied to be false in both", a.body)
+	}
+}
+
+// Each line counts against the memory budget until its result has been sent, and no longer.
+func TestAPipelineHoldsMemoryOnlyForUnfinishedLines(t *testing.T) {
+	const exists = `{"op":"exists","path":"/none"}`
+	data := strings.Repeat("x", 300<<10)
+	lines := []string{
+		`{"op":"put","path":"/a","data":"` + data + `"}`,
+		exists + strings.Repeat(" ", 60<<10),
+		exists + strings.Repeat(" ", 60<<10),
+		`{"op":"get","path":"/a"}`,
+		`{"txn":[` + strings.Repeat(exists+",", 1100) + exists + "]}",
+	}
+	withClients(t, nil, func(c *testClients) {
+		call, send := c.feedPipeline("")
+		c.Fail(apitest.Faults{Hold: true})
+		var sent int64
+		for _, text := range lines {
+			send(text + "\n")
+			sent += int64(len(text))
+			if used := c.usage(limits.Bytes).InUse; used < sent {
+				c.t.Errorf("waiting lines of %d bytes hold only %d", sent, used)
+			}
+		}
+		c.Fail(apitest.Faults{})
+		send(strings.Repeat(" ", len(data)) + "\n")
+		if used, turns := c.usage(limits.Bytes).InUse, c.usage(limits.Compute).InUse; used > 64<<10 || turns > 0 {
+			c.t.Errorf("the idle pipeline holds %d bytes and %d CPUs, want at most 64 KiB and none", used, turns)
+		}
+		if n := c.api.PipelineLines(); n != uint64(len(lines)) || !strings.Contains(call.Body.String(), data) {
+			c.t.Errorf("%d lines were counted, with %d bytes of results, want %d lines and the whole value", n, call.Body.Len(), len(lines))
+		}
+	})
+}
+
+// A pipeline whose client does not read encodes no more results than it has reserved memory for.
+func TestUnreadPipelineResultsCountAsMemory(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		c.apply(znode.PutOp(znode.MustPath("/a"), strings.Repeat("x", 100<<10)))
+		_, send := c.feedPipeline("\nUnread: true")
+		send(strings.Repeat(`{"op":"get","path":"/a"}`+"\n", 10))
+		if used, encoded := int(c.usage(limits.Bytes).InUse), c.bytesCountedFor(hog); used < encoded {
+			c.t.Errorf("unread results of %d bytes hold only %d", encoded, used)
+		}
+	})
 }

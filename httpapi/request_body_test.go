@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi"
@@ -324,5 +325,39 @@ func TestPanicsAndInternalErrorsAreLoggedButNotShownToTheClient(t *testing.T) {
 	}
 	if !strings.Contains(s.log.String(), "secret of the disk") {
 		t.Errorf("the log is %s, want the internal error", s.log)
+	}
+}
+
+// sendText opens a connection and writes text to it.
+func (w *streamServer) sendText(text string) net.Conn {
+	w.t.Helper()
+	c, err := w.dial()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(func() { _ = c.Close() })
+	if _, err := io.WriteString(c, text); err != nil {
+		w.t.Fatal(err)
+	}
+	return c
+}
+
+// After a rejection, the server waits only briefly for the rest of the body, and then closes the connection.
+func TestARejectedBodyThatStallsLosesItsConnection(t *testing.T) {
+	const host = " HTTP/1.1\r\nHost: localhost\r\n"
+	for _, request := range []string{
+		"PUT /v1/znodes//a" + host + "Content-Length: 1000000\r\n\r\n",
+		"PUT /v1/znodes//a" + host + "Content-Length: 1000000\r\nExpect: 100-continue\r\n\r\n",
+		"POST /v1/pipeline" + host + "Transfer-Encoding: chunked\r\n\r\n2\r\n{\n\r\n",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			response, err := io.ReadAll(newStreamServer(t, newPipes()).sendText(request))
+			text := string(response)
+			rejected := strings.Contains(text, "bad_arguments") && strings.Contains(text, "Connection: close") && !strings.Contains(text, "100 Continue")
+			if took := time.Since(begun); err != nil || !rejected || took > 2*time.Second {
+				t.Errorf("%q got %q and the error %v after %v, want only a rejection that closes the connection within 2s", request, text, err, took)
+			}
+		})
 	}
 }

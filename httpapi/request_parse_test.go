@@ -22,6 +22,7 @@ func TestAcceptHeaderSelectsJSONOrBytes(t *testing.T) {
 		"application/json, text/plain, */*":               asJSON,
 		"application/json, */*;q=0.5":                     asJSON,
 		"application/json;q=0.5, */*":                     asBytes,
+		"application/json;v=0":                            asJSON,
 		"application/json;q=0":                            asBytes,
 		"application/json, application/octet-stream":      asJSON,
 		"application/octet-stream, application/json":      asBytes,

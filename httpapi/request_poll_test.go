@@ -244,6 +244,7 @@ func TestLocalPollNeedsNoLeader(t *testing.T) {
 	s.Fail(apitest.Faults{Sessions: command.ErrNoLeader, NoLeader: true, Linearizable: command.ErrNoLeader})
 	propose(t, s.Node, &znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/n"), "x")}})
 	s.awaitPoll(held).is(200).wantBody("x")
+	s.do("GET /v1/documents/n?wait=5m").is(200)
 }
 
 func TestPollOutlastsTheResponseTimeoutOverHTTP1AndHTTP2(t *testing.T) {
@@ -363,6 +364,60 @@ func TestOnlyTheStartOfAWaitRenewsTheSession(t *testing.T) {
 				t.Errorf("%s with the change %q returned %d, with %d renewals before the wait and %d after it; want %d, and renewals only before it",
 					c.request, c.change, res.StatusCode, early, w.Renewed()-early, c.status)
 			}
+		})
+	}
+}
+
+// A poll ends as soon as its outcome is known, also if that is a denial. TAG stands for the ETag of an earlier read.
+func TestAPollEndsAsSoonAsItsOutcomeIsKnown(t *testing.T) {
+	const tagged = "\nIf-None-Match: TAG"
+	for _, tt := range []struct {
+		poll, change string
+		status       int
+	}{
+		{"documents/a?wait=1m", "", 200},
+		{"documents/a?wait=1m" + tagged, "DELETE /v1/znodes/a?recursive", 404},
+		{"documents/a?wait=1m" + tagged, "PUT /v1/acl/a/x" + aclBody(modelGrants{"ann": "r"}), 403},
+		{"children/a?wait=1m&include=data" + tagged, "PUT /v1/znodes/a/x\n\nnew", 200},
+		{"znodes/a?wait=1m" + tagged + `, "foreign"`, "PUT /v1/znodes/a", 200},
+		{"znodes/secret?wait=1m", "", 403},
+	} {
+		withClients(t, nil, func(c *testClients) {
+			c.do(modest, "PUT /v1/znodes/a/x?parents").is(201)
+			c.do(modest, "PUT /v1/znodes/secret?acl=world:anyone:a").is(201)
+			target, _, _ := strings.Cut(tt.poll, "\n")
+			header := map[string][]string(c.do(modest, "GET /v1/"+target).header)
+			request := "GET /v1/" + strings.Replace(tt.poll, "TAG", strings.Join(header["ETag"], ""), 1)
+			if tt.change != "" { // Without a change, the poll times out, for which it needs no leader.
+				c.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
+				c.do(modest, request).is(304)
+				c.Fail(apitest.Faults{})
+			}
+			poll := c.flood(modest, 1, request)[0]
+			if tt.change != "" {
+				c.flood(modest, 1, tt.change)
+			}
+			if !poll.finished() {
+				c.t.Errorf("%q still waits after the change %q, want a response", request, tt.change)
+			}
+			poll.wait().is(tt.status)
+		})
+	}
+}
+
+// A poll reveals nothing after its password has changed, whether it was waiting for a write or for the leader.
+func TestAPollChecksItsLoginAfterEveryWait(t *testing.T) {
+	for _, request := range []string{"GET /v1/znodes/a?wait=1m", "GET /v1/znodes?wait=1m\nIf-None-Match: \"9.9\""} {
+		file := &editableUsers{}
+		file.hashes.Store("fay", "salt:fay")
+		withClients(t, func(c *apitest.Config) { c.Login.Users = file }, func(c *testClients) {
+			c.do(modest, "GET /v1/znodes"+basic("fay")).is(200)
+			c.Fail(apitest.Faults{Hold: true})
+			poll := c.flood(modest, 1, request+basic("fay"))[0]
+			file.hashes.Store("fay", "salt:changed")
+			c.Fail(apitest.Faults{})
+			c.apply(znode.PutOp(znode.MustPath("/a"), ""))
+			poll.wait().fails(401, wire.AuthFailed)
 		})
 	}
 }

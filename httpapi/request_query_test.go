@@ -86,12 +86,13 @@ func TestAnEmptyRequestBodyIsAcceptedInAnyFraming(t *testing.T) {
 	responses := bufio.NewReader(conn)
 	for _, request := range []string{"GET /v1/znodes", "POST /v1/sessions", "POST /v1/sessions/" + s.open().ID + "/keepalive", "POST /v1/users/ann/tokens"} {
 		for body, accepted := range map[string]bool{
-			"Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n":                   true,
-			"Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n":        true,
-			"Content-Type: text/plain\r\nContent-Length: 3\r\n\r\n{}\n":     true,
-			"Content-Length: 4\r\n\r\nnull":                                 true,
-			"Content-Length: 7\r\n\r\n{\"a\":1}":                            false,
-			"Transfer-Encoding: chunked\r\n\r\n7\r\n{\"a\":1}\r\n0\r\n\r\n": false,
+			"Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n":                                           true,
+			"Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n":                                true,
+			"Content-Type: text/plain\r\nContent-Length: 3\r\n\r\n{}\n":                             true,
+			"Content-Length: 4\r\n\r\nnull":                                                         true,
+			"Transfer-Encoding: chunked\r\n\r\n12\r\n" + strings.Repeat(" ", 17) + "x\r\n0\r\n\r\n": false,
+			"Content-Length: 7\r\n\r\n{\"a\":1}":                                                    false,
+			"Transfer-Encoding: chunked\r\n\r\n7\r\n{\"a\":1}\r\n0\r\n\r\n":                         false,
 		} {
 			fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r%s\r\n%s", request, basic("root"), body)
 			res, err := http.ReadResponse(responses, nil)

@@ -13,6 +13,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
 )
 
 // inCase adds the description of a test case to failure messages, for cases that the request does not identify.
@@ -91,6 +92,10 @@ func TestInvalidRequestsReturnAProblemAndProposeNothing(t *testing.T) {
 		{"GET /v1/cluster\nIf-None-Match: *", 400, wire.BadArguments},
 		{"GET /v1/znodes/a\nHolt-Session: x", 400, wire.BadArguments},
 		{"POST /v1/txn?x=1\n\n{}", 400, wire.BadArguments},
+		{"POST /v1/txn\n\n\"" + strings.Repeat("x", 3000), 400, wire.BadArguments},
+		{"POST /v1/znodes/a//b?mode=persistent_sequential", 400, wire.BadArguments},
+		{"GET /v1/documents/a?format=xml", 400, wire.BadArguments},
+		{"GET /v1/streams?limit=0", 400, wire.BadArguments},
 		{"GET /v1/cluster?verbose=yes", 400, wire.BadArguments},
 		{"GET /readyz?verbose=yes", 400, wire.BadArguments},
 		{"GET /openapi.yaml?x", 400, wire.BadArguments},
@@ -332,5 +337,46 @@ func TestAFailedPreconditionGivesItsCause(t *testing.T) {
 				t.Errorf("%q has the detail %q, want the cause %q", request, detail, want)
 			}
 		}
+	}
+}
+
+// A problem has limit and size exactly if a limit was exceeded.
+func TestOnlyAnExceededLimitIsReported(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 10 })
+	for _, tt := range []struct {
+		op          string
+		status      int
+		limit, size int64 // -1 if absent
+	}{
+		{`{"op":"set","path":"/","data":"eleven long"}`, 413, 10, 11},
+		{`{"op":"delete","path":"/none"}`, 404, -1, -1},
+		{`{"op":"set_acl","path":"/none","acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`, 404, -1, -1},
+		{`{"op":"check_session","owner":"s9"}`, 410, -1, -1},
+	} {
+		a := s.do("POST /v1/txn" + withJSON(`{"ops":[`+tt.op+"]}")).is(tt.status)
+		if p := read[wire.Problem](a); or(p.Limit, -1) != tt.limit || or(p.Size, -1) != tt.size {
+			t.Errorf("%s returned %s, want the limit %d and the size %d", tt.op, a.body, tt.limit, tt.size)
+		}
+	}
+}
+
+// The problem for an oversized recursive delete has the size of the subtree, unless that could count unreadable znodes.
+func TestAnOversizedDeleteDoesNotCountHiddenZnodes(t *testing.T) {
+	s := start(t)
+	createChildren(s, znode.MaxTreeDelete+1, 0)
+	request := "POST /v1/txn" + withJSON(`{"ops":[{"op":"delete","path":"/app","recursive":true}]}`)
+	if p := s.do(request).fails(413, wire.TooLarge); or(p.Size, -1) != znode.MaxTreeDelete+2 {
+		t.Errorf("the size is %d, want %d", or(p.Size, -1), znode.MaxTreeDelete+2)
+	}
+	s.do("PUT /v1/znodes/app/secret?acl=world:anyone:cd").is(201)
+	if p := s.do(request).fails(413, wire.TooLarge); p.Size != nil {
+		t.Errorf("with an unreadable znode, the size is %d, want none", *p.Size)
+	}
+}
+
+func TestATransactionWithAWrongVersionReportsTheCurrentOne(t *testing.T) {
+	a := start(t).do("POST /v1/txn" + withJSON(`{"ops":[{"op":"check","path":"/","version":7}]}`))
+	if p := a.fails(412, wire.BadVersion); or(p.CurrentVersion, -1) != 0 {
+		t.Errorf("the problem is %s, want the current version 0", a.body)
 	}
 }

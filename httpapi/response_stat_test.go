@@ -115,3 +115,13 @@ func TestMinimalResponseOmitsOnlyTheStatHeaders(t *testing.T) {
 	s.do("GET /v1/znodes/a\nPrefer: return=minimal, wait=0").is(200).has("Znode-Czxid", "").has("Preference-Applied", "wait=0")
 	s.do("GET /v1/znodes/missing\nPrefer: return=minimal").fails(404, wire.NoNode)
 }
+
+// A response that is sent through the header map names every request header that it depends on.
+func TestVaryHasAllItsValuesInTheHeaderMap(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		vary := c.do(modest, "GET /v1/znodes\nPrefer: return=minimal").is(200).header["Vary"]
+		if !slices.Contains(vary, "Accept") || !slices.Contains(vary, "Prefer") {
+			c.t.Errorf("Vary is %q, want Accept and Prefer", vary)
+		}
+	})
+}

@@ -49,6 +49,7 @@ func TestDeferredOutputIsBoundedAndKeepsItsOrder(t *testing.T) {
 		all, _ := io.ReadAll(client)
 		received <- all
 	}()
+	_ = c.SetWriteDeadline(longAgo) // The deadline of an earlier write has passed while the stream was idle.
 	err = c.endDeferring(time.Minute)
 	c.Close()
 	if got := <-received; err != nil || !bytes.Equal(got, sent) {

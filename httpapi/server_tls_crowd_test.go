@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"holt/httpapi"
 )
@@ -65,5 +67,42 @@ func TestSimultaneousTLSHandshakesAreNotAllRunnableAtOnce(t *testing.T) {
 			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue; want all, and at most a quarter", begun.Load(), crowd, crowded.Load())
 		}
 		l.Close()
+	})
+}
+
+// The TLS port closes a connection that stays silent, stalls in its handshake or speaks plaintext.
+func TestTheTLSPortClosesConnectionsWithoutAHandshake(t *testing.T) {
+	for _, sent := range []string{"", "\x16", "G"} {
+		synctest.Test(t, func(t *testing.T) {
+			pipes := make(pipeListener)
+			l := httpapi.SecureListener(pipes, httpapi.TLS{Config: func() *tls.Config { return &tls.Config{} }, Logger: slog.New(slog.DiscardHandler)})
+			defer l.Close()
+			client, server := net.Pipe()
+			pipes <- server
+			_ = client.SetDeadline(time.Now().Add(httpapi.HandshakeTimeout + time.Second))
+			if _, err := io.WriteString(client, sent); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.ReadAll(client); err != nil {
+				t.Errorf("after sending %q, reading failed with %v, want the server to close the connection", sent, err)
+			}
+		})
+	}
+}
+
+func TestFinishedHandshakesDoNotCountAgainstTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := make(pipeListener)
+		defer httpapi.SecureListener(pipes, httpapi.TLS{}).Close()
+		client, server := net.Pipe()
+		client.Close()
+		timeUp := time.After(time.Minute)
+		for i := range httpapi.MaxHandshakes + 1 {
+			select {
+			case pipes <- server:
+			case <-timeUp:
+				t.Fatalf("the listener stopped accepting after %d closed connections", i)
+			}
+		}
 	})
 }

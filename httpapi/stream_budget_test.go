@@ -20,7 +20,7 @@ func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	isGranted := func(c *claim) bool {
 		select {
 		case <-c.granted:
-			return true
+			return c.share != nil
 		default:
 			return c.granted == nil
 		}
@@ -89,5 +89,22 @@ func TestStreamBudgetFavoursTheClientThatUsesLess(t *testing.T) {
 	}
 	if r.used != 0 || len(r.byClient) != 0 {
 		t.Errorf("%d units of %d clients remain, want none", r.used, len(r.byClient))
+	}
+}
+
+// A client that holds as much as another does not overtake that client's waiting claim.
+func TestStreamBudgetTreatsEqualClientsEqually(t *testing.T) {
+	const limit = 16
+	var r fifoBudget
+	var held []*claim
+	for i := range limit {
+		held = append(held, r.acquire(limits.ClientID{User: fmt.Sprint(i)}, limit, 1, nil))
+	}
+	first := r.acquire(held[0].client, limit, 2, nil)
+	second := r.acquire(held[1].client, limit, 2, nil)
+	r.release(limit, held[2])
+	r.release(limit, held[3])
+	if first.share == nil || second.share != nil {
+		t.Errorf("granted: first %t, second %t; want only the first", first.share != nil, second.share != nil)
 	}
 }

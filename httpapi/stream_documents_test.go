@@ -126,3 +126,33 @@ func TestAStreamOfDocumentsIgnoresAnACLThatKeepsAKeyReadable(t *testing.T) {
 		t.Errorf("after the ACL change, the replay is\n%s\nwant the creation of /app/end as its first event", got)
 	}
 }
+
+// A stream of documents omits exactly the events of ephemerals. The preference applies only to a recursive watch that
+// does not skip unreadable paths.
+func TestWhichChangesAStreamOfDocumentsReports(t *testing.T) {
+	const documents = subtreeOfA + "&since=MARK" + preferDocuments
+	runStreamScenarios(t, false, []streamScenario{
+		{"ephemeral without the history", documents, "mark; connect; ephemeral /a/e; expire", "open"},
+		{"key replaced by an ephemeral", documents, "mark; delete /a/x; ephemeral /a/x; connect", "open; Deleted /a/x"},
+		{"change after a reset", documents, "acl /a/x ann; mark; delete /a/x; connect; put /a/z", "open; reset access; open; Created /a/z"},
+		{"plain watch", "/v1/watch/a" + preferDocuments, "acl /a/x ann; connect", "open"},
+		{"skip_unreadable", subtreeOfA + "&skip_unreadable" + preferDocuments, "acl /a/x ann; connect", "open"},
+	})
+}
+
+// A stream of documents ends before a transaction that adds an unreadable key, even if it also changes a readable one.
+func TestAStreamOfDocumentsDeliversNoPartOfATransaction(t *testing.T) {
+	w := newStreamServer(t, nil)
+	before := w.do("create /a")
+	c := w.watch(subtreeOfA, "Prefer: documents")
+	c.next()
+	const body = `{"ops":[{"op":"set","path":"/a","data":""},
+		{"op":"create","path":"/a/secret","acl":[{"scheme":"world","id":"anyone","perms":"a"}]}]}`
+	res, err := w.clients.Post("http://localhost/v1/txn", "application/json", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	c.wantEvents(mark("bookmark", before))
+	c.wantStreamEnd()
+}

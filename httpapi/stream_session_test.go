@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
@@ -192,4 +194,75 @@ func TestSessionHeader(t *testing.T) {
 	if res.StatusCode != http.StatusGone {
 		t.Errorf("a watch of a closed session returned %d, want 410", res.StatusCode)
 	}
+}
+
+// Fired watches whose events have left the buffer count against a session's limit until the client confirms them. The
+// stream therefore ends when there are many, and stays open once it has been resumed.
+func TestASessionStreamReconnectsToConfirmManyFiredWatches(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		w := &streamServer{Node: c.Node, t: c.t}
+		id, _ := w.fireWatches(znode.MaxSessionWatches/10, "/")
+		w.evictHistory()
+		for _, since := range []znode.Zxid{0, c.state().Zxid} {
+			stream := c.begin(modest, fmt.Sprintf("GET %s?since=%d", events(id), since), nil)
+			time.Sleep(time.Minute)
+			if want := since == 0; stream.finished() != want {
+				c.t.Errorf("the stream since zxid %d has ended = %t, want %t", since, !want, want)
+			}
+		}
+	})
+}
+
+// fireWatches opens a session with n one-shot watches on paths with the given prefix, and fires them in one transaction.
+func (w *streamServer) fireWatches(n int, prefix string) (id string, firedAt znode.Zxid) {
+	id, key, _ := w.openSession(1)
+	var puts []znode.Op
+	for i := range n {
+		path := znode.MustPath(fmt.Sprint(prefix, i))
+		w.run(&key, znode.AddWatchOp(path, znode.ExistsWatch))
+		puts = append(puts, znode.PutOp(path, ""))
+	}
+	return id, w.run(nil, puts...).Zxid
+}
+
+// A long reset comes in parts that list each fired watch once. Only the last has an ID, so an interrupted one is repeated.
+func TestALongResetIsSplit(t *testing.T) {
+	const watches = 70
+	w := newStreamServer(t, nil)
+	id, z := w.fireWatches(watches, "/"+strings.Repeat("x", 4000))
+	c := w.watch(events(id), "Last-Event-ID: invalid")
+	first := c.next()
+	last := c.next()
+	if n := strings.Count(first.data+last.data, "NodeCreated"); n != watches || first.own || !last.own {
+		t.Fatalf("%.60s and %.60s list %d watches, want %d, and an ID only in the second", first, last, n, watches)
+	}
+	c.wantEvents(mark("open", z))
+}
+
+// If a session ends while its stream waits for the member to start, the stream still gets the events before that end.
+func TestASessionsLastEventsPrecedeItsEnd(t *testing.T) {
+	w := newStreamServer(t, nil)
+	id, key, owner := w.openSession(1)
+	w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
+	w.Fail(apitest.Faults{State: command.ErrBehind, Linearizable: command.ErrNoLeader})
+	c := w.watch(events(id))
+	z := w.do("create /a")
+	w.Expire(owner)
+	w.Fail(apitest.Faults{})
+	c.wantEvents(mark("open", znode.Zxid(owner)), message(z, "NodeCreated /a"), ended(z+1, owner, "expired"))
+}
+
+// A response that reveals the end of a session waits until the session's stream has reported that end.
+func TestAResponseDoesNotOvertakeTheEndOfItsSession(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		o := c.session(modest)
+		stream := c.stuck(o)
+		c.Expire(ownerOf(c.t, o))
+		call := c.flood(modest, 1, "GET /v1/znodes"+as(o))[0]
+		if call.finished() {
+			c.t.Error("the read has a response, want it to wait for the stream")
+		}
+		stream.Close()
+		call.wait().fails(410, wire.SessionExpired)
+	})
 }

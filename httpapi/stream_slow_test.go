@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bufio"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -151,4 +152,40 @@ func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Large values wait while stalled streams fill MaxStreamBytes, and are sent once those streams have been disconnected.
+func TestDisconnectedStreamsReturnTheirBufferSpace(t *testing.T) {
+	tier.Slow(t)
+	for _, target := range []string{"/v1/watch/a?include=data&initial", "/v1/watch/a?include=data&since=0"} {
+		synctest.Test(t, func(t *testing.T) {
+			const size = 1 << 20
+			w := newStreamServer(t, newPipes())
+			w.do("create /a " + strings.Repeat("\x00", size))
+			for range httpapi.MaxStreamBytes / (size * len(`\u0000`)) {
+				readUntil(t, w.rawWatch(target), `\u0000`)
+			}
+			if got := readUntil(t, w.rawWatch(target), `\u0000`); !strings.Contains(got, "waiting for buffer space") {
+				t.Errorf("%s sent %q, want it to wait for buffer space first", target, got)
+			}
+		})
+	}
+}
+
+// Two streams that are sending the same large message each get it in the form that they asked for.
+func TestALargeMessageHasDataOnlyOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		streams := map[bool]*eventReader{
+			false: openRawStream(t, w.rawWatch("/v1/watch/a")),
+			true:  openRawStream(t, w.rawWatch("/v1/watch/a?include=data")),
+		}
+		w.run(nil, slices.Repeat([]znode.Op{znode.PutOp(znode.MustPath("/a"), "value")}, 500)...)
+		synctest.Wait()
+		for want, stream := range streams {
+			if e, err := stream.next(); err != nil || e.name != "message" || strings.Contains(e.data, "value") != want {
+				t.Errorf("got %.150s and the error %v, want a message with data = %t", e, err, want)
+			}
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
@@ -270,4 +271,17 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 		body.Close()
 	}
 	eventually(t, "the closed streams leave the list", func() bool { return describe("GET /v1/streams") == "0" })
+}
+
+func TestAnIdleStreamEndsWithABookmarkWhenItsPasswordChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := &editableUsers{}
+		file.hashes.Store("fay", "salt:fay")
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.Login.Users = file })
+		c := w.watch("/v1/watch/a", strings.TrimSpace(basic("fay")))
+		synctest.Wait()
+		file.hashes.Store("fay", "salt:changed")
+		c.wantEvents(mark("open", 0), mark("bookmark", 0))
+		c.wantStreamEnd()
+	})
 }

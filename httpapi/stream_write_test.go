@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/raftfsm/certs"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 	"holt/tests/tier"
 )
 
@@ -245,4 +247,77 @@ func TestAChangedPasswordEndsAStreamWithoutDelayingOthers(t *testing.T) {
 	release()
 	revoked.wantEvents(mark("bookmark", before))
 	revoked.wantStreamEnd()
+}
+
+// The messages that shared workers write to an idle stream arrive, and the metrics count each of them once.
+func TestPushedMessagesArriveAndAreCounted(t *testing.T) {
+	const messages = 20
+	counts := &streamCounters{}
+	w := newStreamServer(t, nil, func(c *apitest.Config) {
+		c.Metrics = counts
+		c.Heartbeat = time.Hour
+	})
+	w.do("create /a")
+	c := w.watch(subtreeOfA, "Prefer: documents")
+	c.next()
+	for range messages {
+		c.wantEvents(message(w.do("set /a x"), "NodeDataChanged /a"))
+	}
+	w.api.EndStreams()
+	c.next()
+	c.wantStreamEnd()
+	counts.is(t, "sent", messages)
+}
+
+// interruptedReader is a service.Reader that runs a pending function before it returns the state.
+type interruptedReader struct {
+	service.Reader
+	pending chan func()
+}
+
+func (r interruptedReader) State() (*znode.State, error) {
+	select {
+	case f := <-r.pending:
+		f()
+	default:
+	}
+	return r.Reader.State()
+}
+
+// A small message that arrives while a stream is preparing a large one neither overtakes nor replaces it.
+func TestASmallMessageDoesNotDisplaceALargeOne(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // The shared worker then continues before the stream's goroutine wakes.
+	pending := make(chan func(), 1)
+	w := newStreamServer(t, nil, func(c *apitest.Config) {
+		c.Reader = interruptedReader{c.Reader, pending}
+		c.Heartbeat = time.Hour
+	})
+	long := "/a/" + strings.Repeat("x", 5000)
+	w.do("create /a", "create "+long)
+	c := w.watch(subtreeOfA)
+	c.next()
+	for range 10 {
+		pending <- func() {
+			w.do("set /a x")
+			runtime.Gosched()
+		}
+		z := w.do("set " + long + " x")
+		c.wantEvents(message(z, "NodeDataChanged "+long), message(z+1, "NodeDataChanged /a"))
+	}
+}
+
+// A response to a session is released as soon as a shared worker has written the event that precedes it.
+func TestAPushedEventReleasesTheResponsesOfItsSession(t *testing.T) {
+	w := newStreamServer(t, nil, func(c *apitest.Config) { c.Heartbeat = time.Hour })
+	w.do("create /a")
+	id, key, _ := w.openSession(1)
+	w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
+	w.watch(events(id)).next()
+	for range 10 {
+		res := w.sendRequest(t.Context(), "PUT /v1/znodes/a", "Holt-Session: "+id)
+		res.Body.Close()
+		if res.StatusCode != http.StatusOK {
+			t.Fatalf("the write returned %s, want 200", res.Status)
+		}
+	}
 }

@@ -59,6 +59,8 @@ func TestABatchIsLimitedByItsEstimatedWork(t *testing.T) {
 	}{
 		"recursive deletes":     {znode.DeleteTreeOp(znode.MustPath("/a")), 1, 3},
 		"many deletes per line": {znode.DeleteTreeOp(znode.MustPath("/a")), 50, 3},
+		"document checks":       {znode.CheckDocumentOp(znode.Root, znode.DocumentTag{}), 1, 3},
+		"many sets per line":    {znode.SetOp(znode.Root, ""), command.MaxBatchOps / 4, 4},
 		"lists":                 {znode.ChildrenOp(znode.Root), 1, 79},
 		"parents":               {deep, 10, 31},
 		"sets":                  {znode.SetOp(znode.Root, ""), 1, command.MaxBatchTxns},
@@ -76,6 +78,26 @@ func TestABatchIsLimitedByItsEstimatedWork(t *testing.T) {
 		}
 		if fit != tt.fit {
 			t.Errorf("%s: the batch accepted %d lines, want %d", name, fit, tt.fit)
+		}
+	}
+}
+
+// A batch fits into one log entry, and holds a bounded number of requests and bytes even if they are all invalid.
+func TestABatchIsLimitedByItsSize(t *testing.T) {
+	for name, tt := range map[string]struct {
+		ops       []znode.Op
+		size, fit int
+	}{
+		"data":          {[]znode.Op{znode.SetOp(znode.Root, strings.Repeat("x", command.MaxBatchBytes/8))}, 1, 8},
+		"long lines":    {nil, maxBatchBytes / 4, 4},
+		"invalid lines": {nil, 1, maxBatchRequests},
+	} {
+		var b Batch[int]
+		for range tt.fit + 1 {
+			b.add(0, tt.size, &znode.Txn{Ops: tt.ops})
+		}
+		if b.Len() != tt.fit {
+			t.Errorf("%s: the batch accepted %d lines, want %d", name, b.Len(), tt.fit)
 		}
 	}
 }
