@@ -11,6 +11,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/document/yamlfile"
 	"holt/sessions/login"
 	"holt/sessions/service"
 	"holt/tests/tour"
@@ -62,6 +63,9 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 
 		"Document in a request":  {MaxDocumentBodyBytes, service.MaxDocumentBytes},
 		"Document in a response": {service.MaxDocumentBytes},
+
+		"%TAG directives in a YAML file": {yamlfile.MaxTagDirectives},
+		"Prefix of a %TAG directive":     {yamlfile.MaxTagPrefixBytes},
 	}
 	for _, row := range manualRows(t, "limits.md", "| limit | value | field |") {
 		if row[2] != "" {

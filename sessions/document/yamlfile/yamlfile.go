@@ -77,8 +77,8 @@ func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
 
 // Limits of %TAG directives. For each tagged value, the library searches all directives and copies the prefix.
 const (
-	maxTagDirectives  = 32
-	maxTagPrefixBytes = 128
+	MaxTagDirectives  = 32
+	MaxTagPrefixBytes = 128
 )
 
 // lineBreaks are the characters at which the library ends a line.
@@ -98,7 +98,7 @@ func CheckDirectives(text string) error {
 	for i, match := range tagDirective.FindAllStringSubmatchIndex(text, -1) {
 		nameOffset := match[2]
 		prefixBytes := match[5] - match[4]
-		if i < maxTagDirectives && prefixBytes <= maxTagPrefixBytes {
+		if i < MaxTagDirectives && prefixBytes <= MaxTagPrefixBytes {
 			continue
 		}
 		renamed[nameOffset] = 'X'
@@ -110,7 +110,7 @@ func CheckDirectives(text string) error {
 		return nil
 	}
 	const reason = "a file may have at most %d %%TAG directives, each with a prefix of at most %d bytes"
-	return &Error{line, fmt.Sprintf(reason, maxTagDirectives, maxTagPrefixBytes)}
+	return &Error{line, fmt.Sprintf(reason, MaxTagDirectives, MaxTagPrefixBytes)}
 }
 
 func parseYAML(text string) (top *yaml.Node, _ error) {
