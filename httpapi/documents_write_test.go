@@ -380,3 +380,10 @@ func TestConditionsOnADocumentNeedVersion12(t *testing.T) {
 		s.do(putApp + "\nIf-Match: " + s.documentTag() + "\n\na: 2").is(status)
 	}
 }
+
+// The checks of the unchanged keys must not push a small change over the limit of 1,024 ops that older clusters have.
+func TestASmallChangeToALargeDocumentSucceedsBeforeVersion9(t *testing.T) {
+	s := startAtRules(t, znode.Version8Rules, znode.Version8Rules)
+	s.do(putApp + "\n\n" + flatDocument(1000, 1)).is(200)
+	s.do(putApp + "\n\n" + flatDocument(1100, 1)).is(200)
+}

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"io"
 	"net/netip"
 	"runtime"
 	"slices"
@@ -132,4 +133,16 @@ func TestRequestsThatExpandInMemoryAreChargedForIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnImportStopsAtALongLineForWhichItGetsNoMemory(t *testing.T) {
+	withClients(t, func(c *apitest.Config) { c.MaxDataBytes = 4 << 20 }, func(c *testClients) {
+		gate, opener := io.Pipe()
+		line := strings.NewReader(leaf("/a", "") + strings.Repeat(" ", httpapi.MaxTreeLineBytes))
+		call := c.begin(hog, put("/a"), io.MultiReader(gate, line))
+		synctest.Wait()
+		defer c.giveHogAllOf(limits.Bytes)()
+		opener.Close()
+		call.wait().is(429)
+	})
 }
