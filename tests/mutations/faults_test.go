@@ -598,6 +598,12 @@ var faults = map[string][]mutation{
 		old:  "sum != binary.BigEndian.Uint32(record[4:])",
 		new:  "false",
 		test: "TestDamagedRecordsAreNeverDelivered",
+	}, {
+		name: "recovery drops the last record of a full journal",
+		pkg:  "raftfsm/journal",
+		old:  "length > uint64(len(b)-recordHead)",
+		new:  "length >= uint64(len(b)-recordHead)",
+		test: "TestACompletelyFullJournalIsRecovered",
 	}},
 	"Idempotency keys": {{
 		name: "a write that waited for a paused member is applied",
@@ -819,6 +825,12 @@ var faults = map[string][]mutation{
 		old:  "case !c.mayBeRotating(err):",
 		new:  "case true:",
 		test: "TestCloseOutlastsARotationButNotARevocation",
+	}, {
+		name: "a keepalive that was not recorded is acknowledged",
+		pkg:  "sessions",
+		old:  "l == nil || !ld.table.renew(l, at)",
+		new:  "l == nil || !ld.table.renew(l, at) && false",
+		test: "TestKeepaliveDuringAFailedExpiryHoldsForAFullTimeout",
 	}},
 	"Rules for clients": {{
 		name: "a connection waits for a dead name server",
@@ -1169,6 +1181,13 @@ var faults = map[string][]mutation{
 		new:     "_ = children",
 		test:    "TestQueueStatusCountsALongQueueOrSaysWhatItOmits",
 		testPkg: "cmd/holt",
+	}, {
+		name:    "a busy queue stops waking its workers",
+		pkg:     "sessions/service",
+		old:     "feed.Take(make([]*Message, 64))",
+		new:     "",
+		test:    "TestAReturnedItemWakesAWorkerAfterManyOtherEvents",
+		testPkg: "httpapi",
 	}},
 	"Watches": {{
 		name: "no state follows an interrupted reset",
@@ -1639,6 +1658,12 @@ var faults = map[string][]mutation{
 		old:  "if !r.watch {\n\t\tt = x.find(r)",
 		new:  "if !r.watch {\nif t = x.find(r); r.opcode == opGetChildren2 && t.code == codeNoAuth { t.code = codeOK }",
 		test: "TestDigestLoginsGrantAccessThroughACLs",
+	}, {
+		name: "the history shows password hashes to every reader",
+		pkg:  "httpapi",
+		old:  "want.Masked = want.ACL && !v.Can(changes[i].Znode, acl.Admin)",
+		new:  "want.Masked = false && !v.Can(changes[i].Znode, acl.Admin)",
+		test: "TestListingsShowPasswordHashesOnlyToAdmins",
 	}},
 	"Documents": {{
 		name: "a template ignores a key that becomes unreadable",
