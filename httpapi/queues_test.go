@@ -178,6 +178,32 @@ func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
 	}
 }
 
+func TestARepeatedClaimIsAuditedWithItsRejection(t *testing.T) {
+	s := startAudited(t)
+	s.addJobs(1)
+	s.lag()
+	s.claim("")
+	const keyed = claimJob + "\nIdempotency-Key: k"
+	s.do(keyed).fails(429, wire.Throttled) // The member still sees the item as ready.
+	s.Fail(apitest.Faults{})
+	s.do(keyed).is(204)
+	s.do(keyed).is(204)
+	s.do("PUT /v1/znodes/end").is(201)
+	replays := 0
+	for r := s.next(); !slices.Contains(r.Paths, "/end"); r = s.next() {
+		if !r.Replayed {
+			continue
+		}
+		replays++
+		if r.Result != string(wire.NodeExists) || len(r.Paths) != 0 {
+			t.Fatalf("the audit record of a replay is %+v, want %s and no path", r, wire.NodeExists)
+		}
+	}
+	if replays == 0 {
+		t.Error("the audit log has no replay, want those of the lost races")
+	}
+}
+
 // A lagging member keeps choosing an item that is already claimed, and responds with 429. After it has caught up, the
 // same idempotency key claims the next item.
 func TestAClaimThatLosesARaceCanBeRetriedWithItsKey(t *testing.T) {
@@ -374,9 +400,12 @@ func TestTheStatusOfALongQueueHasLowerBoundsAndPages(t *testing.T) {
 			t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
+	for i := range 10 { // These ready items come first, and together they count as much as a held one.
+		s.do(fmt.Sprint("PUT /v1/znodes/jobs/item-0-", i)).is(201)
+	}
 	q := read[wire.Queue](s.do("GET /v1/queues/jobs?limit=2&after=item-40000").is(200))
-	if !q.LowerBounds || q.Held != 20_000 || len(q.Items) != 2 || q.Next != "item-40002" {
-		t.Errorf("queue = %+v, want at least 20,000 held items and a page of two", q)
+	if !q.LowerBounds || q.Ready != 10 || q.Held != 19_999 || len(q.Items) != 2 || q.Next != "item-40002" {
+		t.Errorf("queue = %+v, want at least 10 ready and 19,999 held items, and a page of two", q)
 	}
 }
 

@@ -93,3 +93,16 @@ func TestABulkKillDoesNotCountASessionThatHasJustExpired(t *testing.T) {
 		s.do("DELETE /v1/sessions?from=0.0.0.0/0").wantBody(`{"killed":0,"remaining":0}` + "\n")
 	})
 }
+
+func TestExpiringASessionDuringAnElectionCanBeRetried(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		expire := "DELETE /v1/sessions/" + ownerOf(t, s.open()).String() + "?expire=true"
+		s.beforeWrites(func(ops []znode.Op) error {
+			ops[0].Session.Term++ // After an election, the term of the request differs from that of its log entry.
+			return nil
+		})
+		s.do(expire).fails(503, wire.NoLeader)
+		s.writeHook.Store(nil)
+		s.do(expire).is(204)
+	})
+}

@@ -14,6 +14,7 @@ import (
 	"holt/httpapi/queue"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
+	"holt/tests/tier"
 )
 
 var (
@@ -232,13 +233,6 @@ func TestInspectAndListShowHoldersAndWaiters(t *testing.T) {
 }
 
 func TestLongQueuesOfDeletedLocksAreNotKeptInMemory(t *testing.T) {
-	heapBytes := func() int {
-		runtime.GC()
-		runtime.GC() // The second collection empties the pools.
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc)
-	}
 	run(t, func(f *fixture) {
 		const deleted, entries, toleratedBytes = 200, 20, 200 << 10
 		c, _ := f.request("ann")
@@ -263,4 +257,42 @@ func TestLongQueuesOfDeletedLocksAreNotKeptInMemory(t *testing.T) {
 			f.t.Errorf("the table keeps %d bytes for %d deleted locks, want at most %d", kept, deleted, toleratedBytes)
 		}
 	})
+}
+
+func TestTheMemoryForLongQueuesIsBounded(t *testing.T) {
+	tier.Slow(t)
+	run(t, func(f *fixture) {
+		const cached, children = 4096, 17
+		lock := func(i int) znode.Path { return znode.MustPath(fmt.Sprint("/", i)) }
+		c, _ := f.request("ann")
+		for i := range 2 * cached {
+			add := znode.CreateSequentialOp(znode.Prefix(lock(i).Child("lock-")), "", znode.PersistentSequential)
+			add.Parents = true
+			if res, err := f.service.Write(f.t.Context(), c, "", slices.Repeat([]znode.Op{add}, children)...); err != nil || res.Code != znode.OK {
+				f.t.Fatalf("Write() = %+v, %v, want success", res, err)
+			}
+		}
+		synctest.Wait()
+		v := f.view(c)
+		bytesKept := func(inspected int) int {
+			f.Table = locks.New(f.service)
+			for i := range inspected {
+				f.Inspect(v, v.Unchecked().Tree.Get(lock(i)), func(locks.Place, bool) bool { return false })
+			}
+			withTable := heapBytes()
+			f.Table = nil
+			return withTable - heapBytes()
+		}
+		if full, beyond := bytesKept(cached), bytesKept(2*cached); beyond > full*3/2 {
+			f.t.Errorf("the table keeps %d bytes for %d locks and %d for twice as many, want about the same", full, cached, beyond)
+		}
+	})
+}
+
+func heapBytes() int {
+	runtime.GC()
+	runtime.GC() // The second collection empties the pools.
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
 }

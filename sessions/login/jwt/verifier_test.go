@@ -99,6 +99,8 @@ func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch body := strings.ReplaceAll(p.responses[r.URL.Path], "$URL", "https://"+r.Host); body {
 	case "":
 		w.WriteHeader(http.StatusForbidden)
+	case "unavailable":
+		w.WriteHeader(http.StatusServiceUnavailable)
 	case "redirect":
 		http.Redirect(w, r, "/elsewhere", http.StatusFound)
 	default:
@@ -135,6 +137,7 @@ func TestKeysComeOnlyFromTrustedURLs(t *testing.T) {
 		{"a local file", "ca: ca.pem", `{"issuer":"$URL","jwks_uri":"keys.json"}`, "", "is not a URL"},
 		{"a redirected document", "ca: ca.pem", "redirect", "", "redirects are not followed"},
 		{"redirected keys", "ca: ca.pem", document, "redirect", "redirects are not followed"},
+		{"an outage", "ca: ca.pem", document, "unavailable", "status 503"},
 		{"a page instead of keys", "ca: ca.pem", document, "<html>", "not a JWKS"},
 		{"a shared secret", "ca: ca.pem", document, `{"keys":[{"kty":"oct","kid":"k","k":"c2VjcmV0"}]}`, "no public signing key"},
 		{"oversized keys", "ca: ca.pem", document, strings.Repeat(" ", jwt.MaxDocumentBytes+1), "is larger than"},

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -211,4 +212,30 @@ func TestVersionsAreWidenedAcrossTheirWrapAround(t *testing.T) {
 	}{{5, 5, 5}, {4, wrap + 5, wrap + 4}, {0, wrap - 1, wrap}, {wrap - 1, wrap, wrap - 1}, {7, 3*wrap + 7, 3*wrap + 7}} {
 		want(t, fmt.Sprintf("widenVersion(%d, %d)", c.shown, c.current), widenVersion(c.shown, c.current), c.want)
 	}
+}
+
+// After 2³¹ − 1, a version is shown as 0 again, and a write can expect the version that is shown.
+func TestConditionalWritesWorkAfterAVersionWrapsAround(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		b := must(znode.NewImportBuilder(sourceZxid, nil, 0))
+		for _, z := range []znode.ImportedZnode{
+			{Path: znode.Root, Pzxid: 6, Created: 2, Children: 2},
+			{Path: znode.MustPath("/acl"), Czxid: 5, Mzxid: 5, Pzxid: 5, Preserved: znode.Preserved{Aversion: math.MaxInt32}},
+			{Path: znode.MustPath("/data"), Czxid: 6, Mzxid: 7, Pzxid: 6, Preserved: znode.Preserved{Version: math.MaxInt32}},
+		} {
+			if err := b.Add(&z); err != nil {
+				t.Fatal(err)
+			}
+		}
+		node := cluster.members[0].node
+		cluster.Eventually("the cluster is at version 9", func() bool { return must(node.State()).Rules >= znode.Version9Rules })
+		must(node.Import(t.Context(), b.State(), false))
+		c := cluster.connect(0)
+		for _, write := range []encoded{encode(opSetData, "/data", ""), encode(opSetACL, "/acl", openACL)} {
+			for _, version := range []int{math.MaxInt32, 0, 1} {
+				c.ok(write, version)
+				c.expect(codeBadVersion, write, version)
+			}
+		}
+	})
 }
