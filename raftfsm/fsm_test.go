@@ -404,3 +404,26 @@ func TestTheNumberOfTrailingEntriesDependsOnTheirSize(t *testing.T) {
 		}
 	}
 }
+
+// An abandoned restore blocks the next one only until the term ends, or until it has been silent for 30 seconds.
+func TestAnAbandonedRestoreEndsWithItsTermOrAfterATimeout(t *testing.T) {
+	for name, tt := range map[string]struct {
+		term    uint64
+		pauseMs int64
+		want    znode.Code
+	}{
+		"a short pause": {2, 30_000, stepBusy},
+		"a long pause":  {2, 30_001, znode.OK},
+		"a new term":    {3, 1, znode.OK},
+	} {
+		f, _ := newTestFSM()
+		begin := &command.RestoreStep{Kind: command.RestoreBegin}
+		f.ApplyBatch([]*raft.Log{entryOf(1, 2, 2, 100)})
+		f.restoreStep(begin, 2)
+		f.ApplyBatch([]*raft.Log{entryOf(2, tt.term, tt.term, 100+tt.pauseMs)})
+		if got := f.restoreStep(begin, tt.term).Code; got != tt.want {
+			t.Errorf("after %s, another restore begins with the code %v, want %v", name, got, tt.want)
+		}
+		f.dropStaging()
+	}
+}

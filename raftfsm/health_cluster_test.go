@@ -384,3 +384,26 @@ func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 		}
 	}
 }
+
+// A follower loses the connection for its writes and cannot open another. It sends its clients away, although its other
+// connection to the leader still works.
+func TestAFollowerThatCannotReconnectForWritesIsSick(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, follower := c.Leader(), c.Followers()[0]
+		failWrite := func() {
+			if _, err := propose(t, c, follower, time.Second, sequential(strings.Repeat("x", 3000))); err == nil {
+				t.Fatal("a write succeeded, but the test needs its connection to be broken")
+			}
+		}
+		mustPropose(t, c, follower, sequential("before"))
+		c.LoseLargePackets(follower, leader, 1500)
+		failWrite()
+		c.Heal()
+		c.BlockDials(follower, leader)
+		failWrite() // This closes the connection.
+		time.Sleep(10 * time.Second)
+		if h := c.Node(follower).Health(); h.Level != command.Sick || h.Cause != command.CauseLeaderUnreachable {
+			t.Errorf("Health() = %+v, want Sick because the leader is unreachable", h)
+		}
+	})
+}

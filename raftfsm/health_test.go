@@ -146,3 +146,25 @@ func TestALeaderIsStuckOnlyIfItWaitsForNothing(t *testing.T) {
 		}
 	}
 }
+
+// A sick member that loses the quorum goes on sending its clients away only while it knows a better member for them.
+func TestASickMemberWithoutAQuorumIsDetachedUnlessAnotherIsAhead(t *testing.T) {
+	for reachable, want := range map[bool]command.HealthLevel{true: command.Sick, false: command.Detached} {
+		j := newJudge(DefaultHeartbeat)
+		ahead := &Report{Ready: true, AppliedIndex: 2, Health: &command.HealthReport{}}
+		for j.now < 10*time.Second {
+			j.probed(true, true, 2)
+			j.reported("m0", ahead)
+			j.observe(healthTick, observation{role: role{term: 2, leader: "m0"}, ready: true, applied: 1})
+		}
+		for j.now < time.Minute {
+			if reachable && j.needsReports() {
+				j.reported("m0", ahead)
+			}
+			j.observe(healthTick, observation{role: role{term: 2}, ready: true, applied: 1})
+		}
+		if j.verdict.level != want {
+			t.Errorf("the other member is reachable = %t: the verdict is %+v, want the level %d", reachable, j.verdict, want)
+		}
+	}
+}

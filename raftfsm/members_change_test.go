@@ -441,3 +441,17 @@ func TestAFollowerThatCannotStoreAConfigurationKeepsRunning(t *testing.T) {
 		requireCatchUp(t, c, full, leader, heartbeat)
 	})
 }
+
+// A caller can read its change from the member that accepted it, even if the quorum was faster than that member.
+func TestAChangeOfMembersIsVisibleOnTheMemberThatAcceptedIt(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 4}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		f := c.Followers()
+		c.Disk(f[0]).SlowAppends(100 * time.Millisecond)
+		if err := removeMember(t, c, f[0], f[1]); err != nil {
+			t.Fatal(err)
+		}
+		if members := c.Node(f[0]).Status().Members; len(members) != 3 {
+			t.Errorf("after the removal of %s, the members are %+v, want the other three", c.Name(f[1]), members)
+		}
+	})
+}

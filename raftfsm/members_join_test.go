@@ -429,3 +429,19 @@ func TestAnOverduePromotionIsLoggedAndLeavesNoFailureOnceItCompletes(t *testing.
 		}
 	})
 }
+
+// A member that is not ready casts no vote, so it must not enlarge the quorum, however few entries it lacks.
+func TestAJoiningMemberIsNotPromotedBeforeItIsReady(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		i := c.AddHost()
+		c.BlockDials(i, 0)
+		c.Start(i)
+		addMember(t, c, 0, c.Spec(i, true))
+		time.Sleep(10 * time.Second)
+		if m, listed := listedMember(c, i); !listed || m.Voter {
+			t.Fatalf("%s cannot dial the leader, and is listed as %+v, want a member without a vote\n%s", c.Name(i), m, c.Describe())
+		}
+		c.Heal()
+		waitVoter(c, i)
+	})
+}

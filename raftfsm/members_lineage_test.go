@@ -100,6 +100,9 @@ func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
 			if !errors.Is(err, want) || !errors.Is(errAt, want) || n.Health().Cause != cause {
 				t.Fatalf("%s: State() = %v, StateAt() = %v and Health() = %v, want the error %v from both and the cause %q", situation, err, errAt, n.Health(), want, cause)
 			}
+			if !n.IsMember() {
+				t.Errorf("%s: the observer considers itself removed, although its own cluster never removed it", situation)
+			}
 		}
 		crashVoters := func() (volumes []int) {
 			for i := range 3 {

@@ -329,21 +329,28 @@ func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 
 // Although forwarded commands could fill every entry, one of the next three entries includes the leader's own proposal.
 func TestLocalProposalsAreNotStarvedByBundles(t *testing.T) {
-	o, n := newTestOutbox()
-	p, err := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("mine")}})
-	if err != nil {
-		t.Fatal(err)
+	for name, full := range map[string]*bundle{
+		"bytes":    bundleOf(5, 1, command.SoftEntryBytes, nil),
+		"commands": bundleOf(5, command.MaxEntryCommands, 1, nil),
+	} {
+		t.Run(name, func(t *testing.T) {
+			o, n := newTestOutbox()
+			p, err := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("mine")}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			o.add(p)
+			for range 3 {
+				for len(o.bundles) < cap(o.bundles) {
+					o.bundles <- full
+				}
+				if e := o.gather(5); len(e.own) == 1 {
+					return
+				}
+			}
+			t.Error("none of three entries included the waiting local proposal")
+		})
 	}
-	o.add(p)
-	for range 3 {
-		for len(o.bundles) < cap(o.bundles) {
-			o.bundles <- bundleOf(5, 1, command.SoftEntryBytes, nil)
-		}
-		if e := o.gather(5); len(e.own) == 1 {
-			return
-		}
-	}
-	t.Error("none of three entries included the waiting local proposal")
 }
 
 func TestALeaderWithAFullDiskRefusesOnlyCommandsThatAddData(t *testing.T) {

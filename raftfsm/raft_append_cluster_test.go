@@ -161,3 +161,17 @@ func TestADistantMemberIsPromotedAndAcceptsANamedTransferUnderWrites(t *testing.
 		}
 	})
 }
+
+func TestReplicationReusesItsConnections(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader := c.Leader()
+		mustPropose(t, c, leader, sequential("before"))
+		c.Converge()
+		for _, follower := range c.Followers() {
+			c.BlockDials(leader, follower)
+		}
+		if _, err := propose(t, c, leader, 100*time.Millisecond, sequential("after")); err != nil {
+			t.Errorf("a write failed while the leader could open no new connection: %v", err)
+		}
+	})
+}

@@ -74,3 +74,15 @@ func FuzzDecodeAppend(f *testing.F) {
 		}
 	})
 }
+
+// Another leader may have truncated a member's log, so a handover must not rely on what it acknowledged in an earlier term.
+func TestAcknowledgmentsOfAnEarlierTermAreForgotten(t *testing.T) {
+	_, n := newTestFSM()
+	f := &follower{node: n, id: "m1"}
+	n.followers.all = []*follower{f}
+	f.appended(&raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 20}, true)
+	f.appended(&raft.AppendEntriesRequest{Term: 4, PrevLogEntry: 10}, true)
+	if got := n.followers.acknowledged(server{Name: "m1"}, 4); got != 10 {
+		t.Errorf("acknowledged() = %d in the later term, want 10", got)
+	}
+}

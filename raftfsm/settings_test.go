@@ -208,3 +208,24 @@ func TestAwaitDataDoesNotAffectAClusterWithData(t *testing.T) {
 		wantAwaitsData(t, c, false)
 	})
 }
+
+func TestAnEmptySingleMemberAwaitsDataAfterARestartOnlyOnRequest(t *testing.T) {
+	for _, await := range []bool{false, true} {
+		withCluster(t, awaitDataConfig([]bool{await}), func(t *testing.T, c *raftfsmtest.Cluster) {
+			c.Restart(0)
+			wantAwaitsData(t, c, await)
+		})
+	}
+}
+
+func TestAClusterThatStartsWithoutOneMemberKeepsAHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Attach: func(int) raftfsmtest.Attachment {
+			return raftfsmtest.Attachment{Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
+		}})
+		c.Start(0)
+		c.Start(1)
+		c.WaitReady()
+		awaitSettings(t, c, znode.Settings{QuotaBytes: 64 << 20, HistoryBytes: 8 << 20, SurplusBytes: 1 << 20})
+	})
+}

@@ -25,6 +25,11 @@ func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 			for _, p := range []string{"/has-values", "/has-values", "/has-none"} {
 				m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath(p), "secret")}})
 			}
+			snaps := raft.NewInmemSnapshotStore()
+			sink, err := snaps.Create(1, 1, 1, raft.Configuration{}, 1, nil)
+			noError(t, err)
+			noError(t, writeSnapshot(sink, &view{state: m.State(), index: 1, term: 1}))
+			noError(t, sink.Close())
 			created := m.Zxid() + usedZxid + 1
 			for name, evidence := range map[string][][]byte{
 				"a conditional write": {write(znode.SetOp(balance, "200", znode.Tag{Czxid: created}))},
@@ -41,10 +46,8 @@ func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 				f.fatal = func(err error) {
 					t.Errorf("after an erasure of %s that used %d zxids, and %s, the replay halted: %v", erased, usedZxid, name, err)
 				}
-				if err := f.install(&view{state: m.State(), index: 1, term: 1}); err != nil {
-					t.Fatal(err)
-				}
-				f.resolveErasures(logs)
+				_, err := restoreNewest(f, logs, snaps, "")
+				noError(t, err)
 				if err := (&replayed{index: 1, term: 1}).apply(f, logs, uint64(1+len(commands))); err != nil {
 					t.Fatalf("replaying an erasure of %s that used %d zxids, and %s, failed: %v, want no error", erased, usedZxid, name, err)
 				}

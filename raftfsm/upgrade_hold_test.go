@@ -195,3 +195,12 @@ func TestADeniedErasureIsNotProposedWhileHistoriesMayDiffer(t *testing.T) {
 		}
 	})
 }
+
+func TestAnErasureThatFindsNothingUsesNoZxidAtTheNewestVersion(t *testing.T) {
+	withCluster(t, newUpgradePlan(1, command.LogVersion).config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+		before := mustPropose(t, c, 0, znode.CreateOp(path("/a"), "", znode.Persistent)).Zxid
+		if got := mustPropose(t, c, 0, znode.EraseHistoryOp(path("/a"), false)).Zxid; got != before {
+			t.Errorf("an erasure that found nothing has the zxid %d, want %d", got, before)
+		}
+	})
+}

@@ -297,3 +297,28 @@ func TestHistoriesWithLostDirectoriesAreLinearizable(t *testing.T) {
 		})
 	}
 }
+
+// The leader may still count an acknowledgment that a member sent before it lost its directory. The committed entries
+// therefore do not suffice to make that member ready, which gives it the right to vote.
+func TestAnEmptiedMemberAlsoWaitsForTheLeadersUncommittedEntries(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		const stall = 8 * time.Second
+		leader, f := c.Leader(), c.Followers()
+		lost := f[0]
+		c.Converge()
+		for _, i := range f[1:] {
+			c.Disk(i).Stall(stall)
+		}
+		if _, err := propose(t, c, leader, time.Second, znode.PutOp(path("/x"), "x")); err == nil {
+			t.Fatal("a write succeeded although three of five disks are stalled")
+		}
+		c.Crash(lost)
+		c.Empty(lost)
+		c.Start(lost)
+		time.Sleep(stall - 2*time.Second)
+		if c.Node(lost).Ready() {
+			t.Errorf("%s is ready, want it to wait for the leader's last entry\n%s", c.Name(lost), c.Describe())
+		}
+		c.Eventually("the emptied member is ready", c.Node(lost).Ready)
+	})
+}
