@@ -210,6 +210,9 @@ func (s *stream) resetReason(now service.View) string {
 	}
 }
 
+// catchUpInterval paces the attempts of awaitPosition. They fail at once on a member whose data belongs to another cluster.
+const catchUpInterval = 100 * time.Millisecond
+
 // awaitPosition waits until this member has reached the client's position, which may come from another member. It
 // refuses the stream if a quorum confirms that the cluster has not reached that position, or if the cluster awaits data.
 //
@@ -220,6 +223,8 @@ func (s *stream) awaitPosition() (service.View, error) {
 	defer stop()
 	position := max(s.options.since, s.req.caller.Seen)
 	isPlain := s.req.isEventSource() && s.req.caller.Seen == 0 && s.req.r.Header[lineageHeader] == nil
+	retry := time.NewTicker(catchUpInterval)
+	defer retry.Stop()
 	for {
 		now, err := s.req.api.service.CatchUp(ctx, &s.req.caller, position)
 		if err == nil && !isPlain {
@@ -243,6 +248,10 @@ func (s *stream) awaitPosition() (service.View, error) {
 			if err := s.comment("waiting for zxid " + strconv.FormatUint(uint64(s.options.since), 10)); err != nil {
 				return now, err
 			}
+		}
+		select {
+		case <-retry.C:
+		case <-ctx.Done():
 		}
 	}
 }

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -13,7 +14,9 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
+	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // A stream that cannot open yet waits until it can, but not beyond its lifetime.
@@ -102,6 +105,36 @@ func TestAWaitingStreamOfAnotherLineageEndsCleanly(t *testing.T) {
 		c.wantStreamEnd()
 		if len(c.reader.comments) != 2 {
 			t.Errorf("the comments are %q, want one at the start and one as a heartbeat", c.reader.comments)
+		}
+	})
+}
+
+// rationedReader shuts down once it has used up its linearizable reads, so that a busy loop ends even in virtual time.
+type rationedReader struct {
+	service.Reader
+	left int
+}
+
+func (r *rationedReader) Linearizable(ctx context.Context) (*znode.State, error) {
+	r.left--
+	if r.left < 0 {
+		return nil, command.ErrShuttingDown
+	}
+	return r.Reader.Linearizable(ctx)
+}
+
+// An EventSource waits on a member of another cluster without keeping it busy, and opens once the member has recovered.
+func TestAWaitingStreamPausesBetweenAttempts(t *testing.T) {
+	const maxAttempts = 100
+	withClients(t, func(c *apitest.Config) { c.Reader = &rationedReader{c.Reader, maxAttempts} }, func(c *testClients) {
+		c.Fail(apitest.Faults{State: command.ErrOtherCluster, Linearizable: command.ErrOtherCluster})
+		stream := c.begin(modest, "GET /v1/watch\nAccept: text/event-stream\nSec-Fetch-Mode: cors", nil)
+		time.Sleep(time.Second)
+		c.Fail(apitest.Faults{})
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if got := summarizeStream(stream); got != "open" {
+			c.t.Errorf("the stream sent %q, want it to open within %d attempts", stream.Body, maxAttempts)
 		}
 	})
 }
