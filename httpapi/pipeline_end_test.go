@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -460,4 +461,26 @@ func TestAPipelineEndsAtAKeyedLineAfterAPause(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each line gives a pipeline the whole of PipelineIdle again, however long ago the request began.
+func TestPipelineIdleTimeCountsFromTheLastLine(t *testing.T) {
+	withConnections(t, func(c *testClients, dial func() *wireConn) {
+		c.t.Cleanup(func() { time.Sleep(time.Second) }) // net/http lingers before it closes a connection with an unread body.
+		conn := dial()
+		conn.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Content-Length: 1000000000", "")
+		readUntil(c.t, conn.in, "200 OK")
+		var last time.Time
+		for range 3 {
+			last = time.Now()
+			_ = conn.SetDeadline(last.Add(time.Hour))
+			conn.send(`{"op":"get","path":"/"}` + "\n")
+			readUntil(c.t, conn.in, `"ok"`)
+			time.Sleep(httpapi.DefaultPipelineIdle - time.Second)
+		}
+		readUntil(c.t, conn.in, "no line arrived")
+		if idle := time.Since(last); idle != httpapi.DefaultPipelineIdle {
+			c.t.Errorf("the pipeline ended %s after its last line, want %s", idle, httpapi.DefaultPipelineIdle)
+		}
+	})
 }

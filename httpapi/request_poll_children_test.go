@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
@@ -76,5 +77,36 @@ func TestIdlePollsOfChildrenDoNotReadTheStateAfterUnrelatedWrites(t *testing.T) 
 		if subscriptions, _ := node.Hub.Streams(); subscriptions != 0 {
 			t.Errorf("%d subscriptions remain after the last poll, want 0", subscriptions)
 		}
+	})
+}
+
+// firstPollDelayer is a meter that delays the first poll by a second, between its read of the state and its wait.
+type firstPollDelayer struct {
+	streamCounters
+	delayed atomic.Bool
+}
+
+func (d *firstPollDelayer) Streams() httpapi.StreamMetrics { return d }
+
+func (d *firstPollDelayer) PollBegin() {
+	if !d.delayed.Swap(true) {
+		time.Sleep(time.Second)
+	}
+}
+
+// A poll reports a change that just precedes its wait, even if a later poll of the same children has begun to wait first.
+func TestAnOvertakenPollOfChildrenMissesNoChange(t *testing.T) {
+	const list = "GET /v1/children/a?include=data&wait="
+	withVirtualServer(t, func(c *apitest.Config) { c.Metrics = &firstPollDelayer{} }, func(_ *testing.T, s *virtualServer) {
+		poll := func() *pendingCall {
+			tag := map[string][]string(s.do(list + "0s").is(200).header)["ETag"]
+			return s.park(list + "1m\nIf-None-Match: " + tag[0])
+		}
+		s.do("PUT /v1/znodes/a/x?parents").is(201)
+		overtaken := poll()
+		s.do("PUT /v1/znodes/a/x\n\nnew").is(200)
+		poll()
+		time.Sleep(time.Second)
+		s.promptly(overtaken).is(200)
 	})
 }

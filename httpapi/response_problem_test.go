@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -378,5 +379,64 @@ func TestATransactionWithAWrongVersionReportsTheCurrentOne(t *testing.T) {
 	a := start(t).do("POST /v1/txn" + withJSON(`{"ops":[{"op":"check","path":"/","version":7}]}`))
 	if p := a.fails(412, wire.BadVersion); or(p.CurrentVersion, -1) != 0 {
 		t.Errorf("the problem is %s, want the current version 0", a.body)
+	}
+}
+
+// rejectionHook is a proposer that passes each rejection to a function before it returns.
+type rejectionHook struct {
+	*apitest.Node
+	rejected func(*znode.Result)
+}
+
+func (p rejectionHook) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
+	results, err := p.Node.ProposeAllUntil(ctx, txns, timeUp)
+	if err == nil && results[0].Code != znode.OK {
+		p.rejected(results[0])
+	}
+	return results, err
+}
+
+func afterRejections(f func(*znode.Result)) func(*apitest.Config) {
+	return func(c *apitest.Config) { c.Proposer = rejectionHook{c.Reader.(*apitest.Node), f} }
+}
+
+func TestADeniedWriteReportsTheZxidAtWhichItWasDenied(t *testing.T) {
+	var deniedAt znode.Zxid
+	withClients(t, afterRejections(func(res *znode.Result) {
+		deniedAt = res.Zxid
+		time.Sleep(time.Second)
+	}), func(c *testClients) {
+		c.do(operator, "PUT /v1/znodes/a?acl=world:anyone:ra").is(201)
+		denied := c.flood(modest, 1, "PUT /v1/znodes/a")[0]
+		c.apply(znode.PutOp(znode.MustPath("/later"), ""))
+		denied.wait().is(403).has("Holt-Zxid", fmt.Sprint(deniedAt))
+	})
+}
+
+func TestCheckingTooManyDocumentsReportsTheLimit(t *testing.T) {
+	s := start(t)
+	createChildren(s, 200, 0)
+	check := `{"op":"check","path":"/app","document":` + s.documentTag() + "}"
+	a := s.do("POST /v1/txn" + withJSON(`{"ops":[`+strings.Repeat(check+",", 100)+check+"]}"))
+	if p := a.fails(413, wire.TooLarge); or(p.Limit, -1) != 20_000 {
+		t.Errorf("the limit is %d, want 20,000 znodes", or(p.Limit, -1))
+	}
+}
+
+func TestSettingTheACLsOfTooMuchDataReportsTheLimit(t *testing.T) {
+	s := start(t, afterRejections(func(res *znode.Result) { // A real case would need a gigabyte of data.
+		res.Code = znode.TooLarge
+		res.Ops[res.Failed].Code = znode.TooLarge
+	}))
+	a := s.do("POST /v1/txn" + withJSON(`{"ops":[{"op":"set_acl","path":"/none","acl":[{"scheme":"world","id":"anyone","perms":"r"}]}]}`))
+	if p := a.fails(413, wire.TooLarge); or(p.Limit, -1) != 1<<30 || !strings.Contains(p.Detail, "ACLs") {
+		t.Errorf("the problem is %s, want the limit of 1 GiB on changes of ACLs", a.body)
+	}
+}
+
+func TestATransactionWithTooManyJSONValuesIsTooLarge(t *testing.T) {
+	a := start(t).do("POST /v1/txn" + withJSON(`{"ops":[{"op":"set_acl","path":"/","acl":[`+strings.Repeat("{},", 300_000)+"{}]}]}"))
+	if p := a.fails(413, wire.TooLarge); or(p.Limit, -1) != 278_528 {
+		t.Errorf("the problem is %s, want the limit of 278,528 values", a.body)
 	}
 }

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"fmt"
@@ -12,12 +13,15 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/raftfsm/certs"
+	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 	"holt/tests/tier"
@@ -320,4 +324,124 @@ func TestAPushedEventReleasesTheResponsesOfItsSession(t *testing.T) {
 			t.Fatalf("the write returned %s, want 200", res.Status)
 		}
 	}
+}
+
+// fullSocket is an in-memory connection that poses as a socket with a full send buffer. A push to it takes a millisecond
+// and writes nothing.
+type fullSocket struct{ net.Conn }
+
+func (fullSocket) SyscallConn() (syscall.RawConn, error) { return fullRawSocket{}, nil }
+
+type fullRawSocket struct{ syscall.RawConn }
+
+func (fullRawSocket) Control(func(fd uintptr)) error {
+	time.Sleep(time.Millisecond)
+	return nil
+}
+
+type fullSocketListener struct{ net.Listener }
+
+func (l fullSocketListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return fullSocket{c}, nil
+}
+
+// pushStage has an open stream of the document /a on a fullSocket. The stream learns of changes only through publish.
+type pushStage struct {
+	streamStage
+	hub    *watch.Hub
+	counts streamCounters
+	client *watcher
+}
+
+func withPushStage(t *testing.T, test func(s *pushStage)) {
+	s := &pushStage{}
+	withClients(t, func(c *apitest.Config) {
+		withSuperuser(c)
+		s.hub = watch.NewHub(watch.Config{})
+		c.Hub = s.hub
+		c.Metrics = &s.counts
+	}, func(c *testClients) {
+		defer synctest.Wait()
+		defer s.hub.Close()
+		c.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
+		s.testClients = c
+		s.opened = c.session(modest)
+		s.publish(s.stateAfter("put /a/x"))
+		l := newPipes()
+		srv := httpapi.NewServer("", c.api.Handler(), c.Config().Logger)
+		c.handlers.Go(func() { _ = srv.Serve(httpapi.Listener(fullSocketListener{l})) })
+		defer srv.Close()
+		transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return l.dial() }}
+		w := &streamServer{t: c.t, clients: &http.Client{Transport: transport}, waits: time.Second} // A heartbeat comes later.
+		s.client = w.watch(subtreeOfA, "Prefer: documents")
+		s.client.next()
+		test(s)
+	})
+}
+
+func (s *pushStage) stateAfter(steps ...string) *znode.State {
+	s.t.Helper()
+	for _, step := range steps {
+		s.perform(step)
+	}
+	return s.state()
+}
+
+func (s *pushStage) publish(states ...*znode.State) {
+	for _, state := range states {
+		s.hub.Publish(state)
+		synctest.Wait()
+	}
+}
+
+func (s *pushStage) wantAccessReset(z znode.Zxid) {
+	s.t.Helper()
+	if e := s.client.next(); e.name != "reset" || !strings.Contains(e.data, `"reason":"access"`) {
+		s.t.Fatalf("the next event is %s, want a reset with the reason access", e)
+	}
+	s.client.wantEvents(mark("open", z))
+}
+
+// A message that the socket does not accept at once arrives without waiting for another event. So does a message that
+// follows meanwhile, and each is counted once.
+func TestMessagesThatFindTheSocketFullArrivePromptly(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // The shared worker then continues before the stream's goroutine wakes.
+	withPushStage(t, func(s *pushStage) {
+		for _, burst := range []int{1, 2} {
+			var want []string
+			for range burst {
+				state := s.stateAfter("put /a/x")
+				s.publish(state)
+				want = append(want, message(state.Zxid, "NodeDataChanged /a/x"))
+			}
+			s.client.wantEvents(want...)
+		}
+		synctest.Wait()
+		s.counts.is(s.t, "sent", 3)
+	})
+}
+
+func TestAnOmittedEphemeralDoesNotHideGainedAccess(t *testing.T) {
+	withPushStage(t, func(s *pushStage) {
+		gained := s.stateAfter("policy /a/x ann", "policy /a/x anyone")
+		s.publish(s.stateAfter("ephemeral /a/e"))
+		s.wantAccessReset(gained.Zxid)
+	})
+}
+
+func TestAChangeThatAResetCoversIsNotSentAfterIt(t *testing.T) {
+	withPushStage(t, func(s *pushStage) {
+		hidden := s.stateAfter("put /a/secret?acl=world:anyone:a", "delete /a/secret")
+		covered := s.stateAfter("put /a/x")
+		s.publish(hidden, covered)
+		s.wantAccessReset(covered.Zxid)
+		time.Sleep(time.Second)
+		later := s.stateAfter("put /a")
+		s.publish(later)
+		s.client.wantEvents(message(later.Zxid, "NodeDataChanged /a"))
+	})
 }

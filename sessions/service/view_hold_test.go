@@ -55,3 +55,28 @@ func TestANewReaderDisplacesAStalledOne(t *testing.T) {
 		t.Errorf("%d holds remain after all were released, want 0", n)
 	}
 }
+
+// A reader that finishes just as it is evicted is not aborted, because its connection may already serve another request.
+func TestAFinishedReaderIsNotAborted(t *testing.T) {
+	const stateBytes = 1 << 30
+	var s Service
+	view := newView(znode.NewMachine().State(), nil)
+	holds := make([]*Hold, maxOldStates+2)
+	var aborted []int
+	for i := range holds {
+		holds[i] = s.Hold(view, func() {
+			aborted = append(aborted, i)
+			if i == 0 {
+				holds[1].Release()
+			}
+		})
+	}
+	for i, h := range s.holds.holds {
+		h.size = stateBytes
+		h.replaced = int64(i-10) * stateBytes
+	}
+	s.Hold(view, func() {}) // It evicts the first two.
+	if !slices.Equal(aborted, []int{0}) {
+		t.Errorf("the readers %v were aborted, want [0]", aborted)
+	}
+}
