@@ -241,3 +241,18 @@ func TestAResetListsOnlyReadableChangesAfterThePosition(t *testing.T) {
 		{"position out of range", "/v1/watch/a?lastEventId=99999999999999999999", "connect", "reset history; open"},
 	})
 }
+
+// While the history has a deletion that a policy hid, a resumed stream omits it, even if the older versions have been evicted.
+func TestAFormerPolicyHidesTheOldestRetainedDeletion(t *testing.T) {
+	withClients(t, withSuperuser, func(c *testClients) {
+		c.SetSettings(znode.Settings{HistoryBytes: 32 << 20, SurplusBytes: 1})
+		s := &streamStage{testClients: c, target: subtreeOfA + "&since=MARK"}
+		steps := "policy /a/x ann; mark; put /a/x; delete /a/x; policy /a/x anyone; " + strings.Repeat("put /a/x; ", 10) + "connect"
+		for step := range strings.SplitSeq(steps, "; ") {
+			s.perform(step)
+		}
+		if got := summarizeStream(s.stream); strings.Contains(got, "Deleted") || !strings.Contains(got, "Created /a") {
+			c.t.Errorf("the stream sent: %s\nwant the later events without the deletion", got)
+		}
+	})
+}

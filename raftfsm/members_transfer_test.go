@@ -102,7 +102,7 @@ func (s transferScenario) run(t *testing.T) {
 		err := transfer(c, parties[s.via], to)
 		calls := c.ElectionCalls()
 		writers.halt()
-		time.Sleep(4 * time.Second) // An election that the result has overlooked has time to end.
+		time.Sleep(4 * time.Second) // An election that is still in progress has time to end.
 		winners := log.take()
 		t.Logf("in %+v, the transfer from %s to %q returned %v, and the winners were %v", s, old, to, err, winners)
 

@@ -101,3 +101,18 @@ func mayHold(upTo []Place) bool {
 	}
 	return true
 }
+
+// A caller can stop at the first of several holders, as the observer of an election does.
+func TestALoopOverHoldersCanEndEarly(t *testing.T) {
+	q := New()
+	q.Add("s1.shared-lock-0000000000")
+	q.Add("s2.shared-lock-0000000001")
+	calls := 0
+	q.Holders(func(Place) bool {
+		calls++
+		return false
+	})
+	if calls != 1 {
+		t.Errorf("Holders yielded %d entries to a loop that ended at the first, want 1", calls)
+	}
+}
