@@ -26,11 +26,7 @@ var programMetrics = []string{"operations/s", "p50 of a step (ms)", "p99 of a st
 func (b *benchmark) programsSuite() {
 	table := b.report.AddTable("Workloads of HTTP programs")
 	for _, p := range httpPrograms() {
-		candidates := []*service{etcdService, holtService}
-		if !strings.HasPrefix(p.name, "document-") { // A baseline may lack documents.
-			candidates = append(candidates, baselineService)
-		}
-		b.measurePrograms(table, setup{}, []program{p}, candidates...)
+		b.measurePrograms(table, setup{}, []program{p}, etcdService, holtService, baselineService)
 	}
 	b.stopClusters()
 	table = b.report.AddTable("Workloads of ZooKeeper programs")
