@@ -61,6 +61,8 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 
 		"Znodes of a [document](documents.md), or of all that a transaction checks, counting ephemerals": {znode.MaxDocumentZnodes},
 
+		"JSON values in a transaction, or in a line of a pipeline or an import": {maxJSONValues, maxOpValues},
+
 		"Document in a request":  {MaxDocumentBodyBytes, service.MaxDocumentBytes},
 		"Document in a response": {service.MaxDocumentBytes},
 

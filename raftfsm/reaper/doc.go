@@ -10,9 +10,8 @@
 // # Guarantees
 //
 //   - A znode with children is never deleted, regardless of any clock.
-//   - No znode is deleted early according to the log's time, which never decreases. At least the TTL passes between a
-//     TTL znode's last set and its deletion, and at least ContainerLinger passes between the deletion of a container's
-//     last child and its own.
+//   - No znode is deleted early according to the log's time. At least the TTL passes between a TTL znode's last set and
+//     its deletion, and at least ContainerLinger passes between the deletion of a container's last child and its own.
 //   - An expired znode is deleted within CheckEvery plus one commit, provided that there is a leader and znodes expire
 //     no faster than MaxPerSecond. A new leader first waits for LeaderGrace, so that pending writes that would keep a
 //     znode alive are applied first.
@@ -29,9 +28,8 @@
 //
 // # Clock skew
 //
-// The time of a log entry is the leader's clock, or the state's time if that is later. If leadership moves to a member
-// whose clock is behind by d, or away from one whose clock was ahead by d, znodes are deleted up to d late. If it moves
-// to a member whose clock is ahead by d, or the clock is set forward, znodes that were created, set or emptied before
+// The log's time follows the clocks of a majority of the voters, as docs/design/time.md describes. If they are set back
+// by d, znodes are deleted up to d late. If they jump forward by d, znodes that were created, set or emptied before
 // that are deleted up to d early. When d exceeds ContainerLinger, a container that was just emptied expires
 // immediately. A client that creates a child in a container must therefore be prepared to recreate the container.
 //

@@ -294,7 +294,7 @@ func (v View) deniedByFormerPolicy(path znode.Path) *Error {
 }
 
 // mayReplayEvent reports whether former policies let the caller see an event of the transaction z, and the value that it
-// may carry.
+// may carry. It may allow an event whose version the history no longer has.
 func (v View) mayReplayEvent(path znode.Path, z znode.Zxid) bool {
 	if !v.state.PoliciesChangedAfter(z) {
 		return true

@@ -132,7 +132,8 @@ export function valueReader() {
 
 /** Returns the changes that a plan lists, and a row that counts the others. Changes of ACLs come first, so that a long
  * plan does not bury them.
- * @template C @param {C[]} changes @param {(change: C) => boolean} changesAcl @param {(change: C) => boolean} creates */
+ * @template C
+ * @param {C[]} changes @param {(change: C) => boolean} changesAcl @param {(change: C) => boolean} creates */
 export function listedChanges(changes, changesAcl, creates) {
   const ordered = [...changes.filter(changesAcl), ...changes.filter((change) => !changesAcl(change))]
   const omitted = ordered.slice(LISTED_CHANGES)
