@@ -132,7 +132,6 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		harness.Eventually(t, harness.SettleTime, "the new cluster awaits data", awaitsData)
 	}
 	rebuild("rebuilt")
-	o.run(saveRules)
 	steps := manualText(t, "backups.md", `(?s)enough memory for the whole tree:\s+(.*?)\n\n`)
 	o.wantFailure(steps, "no such file")
 	if !awaitsData() {
@@ -152,7 +151,10 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		}
 	}
 
-	o.must("mv rules access.yaml && " + steps)
+	// With an account, the export of the new cluster is no longer empty.
+	o.must("mv rules access.yaml && holt user add ops --new-password-file root.pw")
+	o.run(`holt() { command holt "$@" --timeout 2s; }; ` + saveRules)
+	o.must(steps)
 	if got := o.must("holt get /app && holt policy get /app"); !strings.HasPrefix(got, "kept") || !strings.Contains(got, "group:pay") {
 		t.Errorf("after the steps, the data and the policy of /app are %q, want those of the lost cluster", got)
 	}
@@ -162,5 +164,8 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	o.must("rm access.yaml tree.ndjson && " + strings.Join(commands[1:len(commands)-1], "&&"))
 	if got := o.must("holt get /app"); !strings.HasPrefix(got, "kept") {
 		t.Errorf("after the steps for a cluster without rules, /app = %q, want kept", got)
+	}
+	if status, out := o.run(saveRules); status == 0 {
+		t.Errorf("the regular export saved a file without rules, want a failure\n%s", out)
 	}
 }
