@@ -20,7 +20,7 @@ type Moment string
 // AtZxid selects the state after the transaction with the given zxid.
 func AtZxid(zxid uint64) Moment { return Moment(strconv.FormatUint(zxid, 10)) }
 
-// AtTime selects the state at a time, according to the leader's clock.
+// AtTime selects the state at a moment of the cluster's time.
 func AtTime(t time.Time) Moment { return Moment(t.UTC().Format("2006-01-02T15:04:05.000Z")) }
 
 // At returns a Client that reads znodes, children, trees and ACLs as they were at m, or in the present if m is empty. Its
