@@ -54,16 +54,16 @@ func (m *expiringZnode) keepRefreshing(ctx context.Context, t *testing.T, c *har
 	}
 }
 
-// awaitDeletion waits for the znode's deletion, and checks that it came at least ttl after the last write. The test and
-// all members share one clock.
+// awaitDeletion waits for the znode's deletion, and checks that it came at least ttl after the last write. Like the
+// members, it counts the milliseconds of the wall clock, which can be set forward while the test runs.
 func (m expiringZnode) awaitDeletion(t *testing.T, f *harness.Follower, ttl time.Duration) {
 	t.Helper()
 	deletion := f.Await(ttl+endTime, "the deletion of "+m.path, hasEvent("NodeDeleted", m.path))
-	lifetime := deletion.At.Sub(m.set)
+	lifetime := time.Duration(deletion.At.UnixMilli()-m.set.UnixMilli()) * time.Millisecond
 	if lifetime < ttl {
 		t.Errorf("%s was deleted after %v, want at least %v", m.path, lifetime, ttl)
 	}
-	t.Logf("%s lived %v", m.path, lifetime.Round(time.Millisecond))
+	t.Logf("%s lived %v", m.path, lifetime)
 }
 
 // A znode with a TTL is deleted once it has no children and has not been written for that long. A killed leader, a frozen
