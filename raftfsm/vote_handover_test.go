@@ -44,8 +44,8 @@ var handoverFaults = map[string]func(w *faultCluster, leader, target int){
 	"large packets are lost":  func(w *faultCluster, leader, target int) { w.loseLargePackets(leader, target) },
 }
 
-// Two leadership transfers fail because the target cannot catch up, and the leader is then isolated for a while. Once
-// the faults are removed, each member in turn can become the leader and commit writes.
+// Two leadership transfers fail without an election because the target cannot catch up, and the leader is then isolated
+// for a while. Once the faults are removed, each member in turn can become the leader and commit writes.
 func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
@@ -53,9 +53,13 @@ func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 				leader, target := w.Leader(), w.Followers()[0]
 				inject(w, leader, target)
 				mustPropose(t, w.Cluster, leader, largeWrite(30_000))
+				term := raftfsm.TermOf(w.Node(leader))
 				for range 2 {
 					if w.Node(leader).Transfer(t.Context(), w.Name(target)) == nil {
 						t.Fatal("Transfer() to a member that lacks an entry succeeded")
+					}
+					if got := raftfsm.TermOf(w.Node(leader)); got != term {
+						t.Fatalf("the term is %d after a transfer to a member that lacks an entry, want %d", got, term)
 					}
 				}
 				w.Isolate(leader)
