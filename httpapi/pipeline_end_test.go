@@ -440,7 +440,7 @@ func TestAPipelineEndsWhenItsMemberBecomesSick(t *testing.T) {
 		synctest.Wait()
 		c.Fail(apitest.Faults{})
 		synctest.Wait()
-		if body := call.Body.String(); !strings.Contains(body, `"answered":1,`) || c.Asked() != 1 {
+		if body := call.received(); !strings.Contains(body, `"answered":1,`) || c.Asked() != 1 {
 			c.t.Errorf("after %d proposals, the response is %s, want one proposal and the end after line 1", c.Asked(), body)
 		}
 	})
@@ -456,7 +456,7 @@ func TestAPipelineEndsAtAKeyedLineAfterAPause(t *testing.T) {
 			call, send := c.feedPipeline("")
 			resumed.Store(!beforeOpening)
 			send(set(1) + `{"idempotency_key":"k","op":"create","path":"/b"}` + "\n")
-			if body := call.Body.String(); !strings.Contains(body, `"answered":1,"code":"behind"`) {
+			if body := call.received(); !strings.Contains(body, `"answered":1,"code":"behind"`) {
 				c.t.Errorf("with the pause before the opening = %t, the response is %s, want it to end with behind after line 1", beforeOpening, body)
 			}
 		})

@@ -296,8 +296,8 @@ func TestAPipelineHoldsMemoryOnlyForUnfinishedLines(t *testing.T) {
 		if used, turns := c.usage(limits.Bytes).InUse, c.usage(limits.Compute).InUse; used > 64<<10 || turns > 0 {
 			c.t.Errorf("the idle pipeline holds %d bytes and %d CPUs, want at most 64 KiB and none", used, turns)
 		}
-		if n := c.api.PipelineLines(); n != uint64(len(lines)) || !strings.Contains(call.Body.String(), data) {
-			c.t.Errorf("%d lines were counted, with %d bytes of results, want %d lines and the whole value", n, call.Body.Len(), len(lines))
+		if n := c.api.PipelineLines(); n != uint64(len(lines)) || !strings.Contains(call.received(), data) {
+			c.t.Errorf("%d lines were counted, with %d bytes of results, want %d lines and the whole value", n, len(call.received()), len(lines))
 		}
 	})
 }

@@ -66,6 +66,7 @@ type pendingCall struct {
 	request string
 	unread  <-chan struct{} // if not nil, the client reads no successful response until it is closed
 	done    chan struct{}
+	mu      sync.Mutex // guards Body until done is closed
 }
 
 func (p *pendingCall) Write(b []byte) (int, error) {
@@ -73,7 +74,17 @@ func (p *pendingCall) Write(b []byte) (int, error) {
 		<-p.unread
 		return 0, io.ErrClosedPipe
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	return p.ResponseRecorder.Write(b)
+}
+
+// received returns the body so far. For the race detector, synctest.Wait does not order the writes of a handler that
+// is blocked in WaitGroup.Wait.
+func (p *pendingCall) received() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.Body.String()
 }
 
 func (p *pendingCall) WriteString(s string) (int, error) { return p.Write([]byte(s)) }
