@@ -327,20 +327,38 @@ func (c *Cluster) crash(h *host) {
 	if p == nil {
 		return
 	}
+	c.disconnect(h, p)
+	_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
+}
+
+// disconnect takes the network and the disk away from a process, so that its goroutines have no further effect.
+func (c *Cluster) disconnect(h *host, p *process) {
 	// The network must fail before the disk freezes. Any write that still reaches the disk then counts as made just
 	// before the crash, and the process cannot acknowledge a later write that it wrongly believes to be stored.
 	p.dead.Store(true)
 	c.net.Kill(h.machine())
 	c.net.SetPaused(h.machine(), false)
 	h.disk.freeze()
-	_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
 }
 
 // die records a fatal error of a member or its storage and crashes the member, as the real process would exit.
 func (c *Cluster) die(h *host, err error) {
-	if h.fatal.CompareAndSwap(nil, &err) {
-		c.dying.Go(func() { c.crash(h) })
+	if !h.fatal.CompareAndSwap(nil, &err) {
+		return
 	}
+	c.dying.Go(func() {
+		p := h.up.Load()
+		if p == nil {
+			return
+		}
+		c.disconnect(h, p)
+		// If Raft handles an append while it shuts down, it stores its term again, and panics if the store has failed.
+		// Let it first handle the requests that have arrived: the clock advances only once every goroutine is blocked.
+		time.Sleep(time.Microsecond)
+		if h.up.CompareAndSwap(p, nil) {
+			_ = p.close() // errors from a crashed process are irrelevant
+		}
+	})
 }
 
 // SnapshotIndex returns the Raft index of the newest snapshot on the disk of member i, or 0 if there is none.
