@@ -167,6 +167,9 @@ func matrixFaults() []matrixFault {
 		{name: "slow disk", benign: true, inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).Slow(150 * time.Millisecond) }},
 		{name: "very slow disk", inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).Slow(400 * time.Millisecond) }},
 		{name: "large packets lost", inject: func(w *faultCluster, v int, peers []int) {
+			// A bystander that lost a committed entry along with the large one would not be healthy. It would step aside, as in
+			// TestASlowLeaderYieldsToFasterVoters.
+			w.Converge()
 			w.loseLargePackets(v, peers...)
 			_, _ = w.proposeOp(w.Leader(), time.Millisecond, largeWrite(30_000))
 		}},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holt/raftfsm/background"
+	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
@@ -38,6 +39,17 @@ func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 		"large append lost": func(w *faultCluster, leader int, followers []int) {
 			w.loseLargePackets(leader, followers...)
 			_, _ = w.proposeOp(leader, time.Second, largeWrite(30_000))
+		},
+		"large append lost while a follower lacks a committed entry": func(w *faultCluster, leader int, followers []int) {
+			w.loseLargePackets(leader, followers[0])
+			mustPropose(w.t, w.Cluster, leader, largeWrite(30_000))
+			time.Sleep(1500 * time.Millisecond) // The follower must notice that it is behind before the leader is replaced.
+			w.loseLargePackets(leader, followers...)
+			_, _ = w.proposeOp(leader, time.Second, largeWrite(30_000))
+			w.waitUntil(time.Now().Add(healthBound), "the follower steps aside", func() bool {
+				h := w.Node(followers[0]).Health()
+				return h.Level == command.Sick && h.Cause == command.CauseBehind
+			})
 		},
 		"large write lost and abandoned": func(w *faultCluster, leader int, followers []int) {
 			w.loseLargePackets(leader, followers...)
