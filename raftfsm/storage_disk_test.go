@@ -233,6 +233,28 @@ func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 	}
 }
 
+// A follower whose append fails slowly has missed heartbeats by then, so Raft may go on to store a term in the failed store.
+// That depends on a random choice in the library's main loop, so the test has many rounds.
+func TestASlowlyFailingDiskStopsTheMemberWithoutAPanic(t *testing.T) {
+	tier.Slow(t)
+	for range 60 {
+		withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			victim, other := c.Followers()[0], c.Followers()[1]
+			c.Disk(victim).Slow(100 * time.Millisecond)
+			c.Disk(victim).SlowAppends(700 * time.Millisecond)
+			mustPropose(t, c, other, znode.PutOp(path("/a"), "before"))
+			broken := errors.New("input/output error")
+			c.Disk(victim).Break(broken)
+			mustPropose(t, c, other, znode.PutOp(path("/a"), "during"))
+			c.Eventually("the member stops", func() bool { return c.Node(victim) == nil })
+			if err := c.Fatal(victim); !errors.Is(err, broken) {
+				t.Errorf("the member stopped with %v, want %v", err, broken)
+			}
+			time.Sleep(5 * time.Second) // Let the stopped member's goroutines finish.
+		})
+	}
+}
+
 // StateAt blocks until the requested zxid is applied, and returns ErrBehind if the caller's deadline passes first.
 func TestStateAtWaitsForItsZxid(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {

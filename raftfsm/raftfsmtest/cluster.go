@@ -261,8 +261,8 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 		Reconfigured: p.attachment.Reconfigured,
 		Name:         h.name, Members: c.members, Joined: h.joined, RaftAdvertise: cmp.Or(h.advertised, h.addr), Mux: mux, Logger: c.logger,
 		Storage: &raftfsm.Storage{
-			Logs: logs, Stable: stable, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder, Shrink: logs.Shrink,
-			TrialWrite: h.disk.trialWrite,
+			Logs: logs, Stable: processStable{stable, p}, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder,
+			Shrink: logs.Shrink, TrialWrite: h.disk.trialWrite,
 		},
 		Heartbeat: cmp.Or(p.attachment.Heartbeat, c.cfg.Heartbeat), MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve, HoldUpgrade: p.attachment.HoldUpgrade, AwaitData: p.attachment.AwaitData,
@@ -327,38 +327,49 @@ func (c *Cluster) crash(h *host) {
 	if p == nil {
 		return
 	}
-	c.disconnect(h, p)
-	_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
-}
-
-// disconnect takes the network and the disk away from a process, so that its goroutines have no further effect.
-func (c *Cluster) disconnect(h *host, p *process) {
 	// The network must fail before the disk freezes. Any write that still reaches the disk then counts as made just
 	// before the crash, and the process cannot acknowledge a later write that it wrongly believes to be stored.
 	p.dead.Store(true)
 	c.net.Kill(h.machine())
 	c.net.SetPaused(h.machine(), false)
 	h.disk.freeze()
+	_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
 }
 
 // die records a fatal error of a member or its storage and crashes the member, as the real process would exit.
 func (c *Cluster) die(h *host, err error) {
-	if !h.fatal.CompareAndSwap(nil, &err) {
-		return
+	if h.fatal.CompareAndSwap(nil, &err) {
+		c.dying.Go(func() { c.crash(h) })
 	}
-	c.dying.Go(func() {
-		p := h.up.Load()
-		if p == nil {
-			return
-		}
-		c.disconnect(h, p)
-		// If Raft handles an append while it shuts down, it stores its term again, and panics if the store has failed.
-		// Let it first handle the requests that have arrived: the clock advances only once every goroutine is blocked.
-		time.Sleep(time.Microsecond)
-		if h.up.CompareAndSwap(p, nil) {
-			_ = p.close() // errors from a crashed process are irrelevant
-		}
-	})
+}
+
+// processStable is the stable store of a process. A real process exits on a fatal error, but the goroutines of a simulated one
+// run on for a moment, and Raft panics if it cannot store a term. The store therefore hides that failure from a dead process.
+type processStable struct {
+	*guard.Stable
+	process *process
+}
+
+// SetUint64 stores a number, such as the term.
+func (s processStable) SetUint64(key []byte, val uint64) error {
+	return s.unlessDead(s.Stable.SetUint64(key, val))
+}
+
+// SetTermAndVote stores a term and the vote in it.
+func (s processStable) SetTermAndVote(term uint64, candidate []byte) error {
+	return s.unlessDead(s.Stable.SetTermAndVote(term, candidate))
+}
+
+// unlessDead returns err, or nil if the process has lost its network and disk, so that nobody can observe the success.
+func (s processStable) unlessDead(err error) error {
+	if err == nil {
+		return nil
+	}
+	time.Sleep(time.Nanosecond) // The clock advances only once a crash in progress has disconnected the process.
+	if s.process.dead.Load() {
+		return nil
+	}
+	return err
 }
 
 // SnapshotIndex returns the Raft index of the newest snapshot on the disk of member i, or 0 if there is none.
