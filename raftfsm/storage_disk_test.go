@@ -233,7 +233,7 @@ func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 	}
 }
 
-// A follower whose append fails slowly has missed heartbeats by then, so Raft may go on to store a term in the failed store.
+// A follower whose append fails slowly has missed heartbeats by then, so Raft may try to store a term in the failed store.
 // That depends on a random choice in the library's main loop, so the test has many rounds.
 func TestASlowlyFailingDiskStopsTheMemberWithoutAPanic(t *testing.T) {
 	tier.Slow(t)

@@ -360,7 +360,7 @@ func (s processStable) SetTermAndVote(term uint64, candidate []byte) error {
 	return s.unlessDead(s.Stable.SetTermAndVote(term, candidate))
 }
 
-// unlessDead returns err, or nil if the process has lost its network and disk, so that nobody can observe the success.
+// unlessDead returns err, or nil if the process has lost its network and disk, so that other members cannot see the result.
 func (s processStable) unlessDead(err error) error {
 	if err == nil {
 		return nil
