@@ -3,16 +3,12 @@ package raftfsm
 import (
 	"errors"
 	"log/slog"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"holt/raftfsm/background"
-	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
 
@@ -64,27 +60,4 @@ func TestStorageTasksReportTheirFailures(t *testing.T) {
 			}
 		})
 	}
-}
-
-// While the bbolt file, the journal or the identity file is missing from a running member's data directory, the
-// periodic disk check reports a failure that names the first missing file. The failure clears when all three exist.
-func TestMissingDataFilesAreReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir, tasks := t.TempDir(), background.NewList()
-		n := newNode(Config{Name: "a", Logger: tasks.Logger(slog.DiscardHandler), Storage: &Storage{Dir: dir}}.withDefaults())
-		defer n.cancel()
-		n.cfg.FreeBytes = func() (uint64, error) { return 1 << 40, nil }
-		go n.watchDisk()
-		for _, name := range []string{guard.BoltFile, guard.JournalFile, guard.IdentityFile} {
-			time.Sleep(time.Minute)
-			if got := tasks.Failures(); len(got) != 1 || !strings.Contains(got[0].Error, name) {
-				t.Errorf("Failures() = %v, want one that names %s", got, name)
-			}
-			noError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
-		}
-		time.Sleep(time.Minute)
-		if got := tasks.Failures(); len(got) != 0 {
-			t.Errorf("with all files present, Failures() = %v, want none", got)
-		}
-	})
 }

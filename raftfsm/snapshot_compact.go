@@ -174,6 +174,11 @@ const (
 	snapshotRetryFactor = 10
 )
 
+// nextSnapshotAttempt returns when to repeat an attempt that has just ended.
+func nextSnapshotAttempt(begun time.Time) time.Time {
+	return time.Now().Add(snapshotRetryPause + snapshotRetryFactor*time.Since(begun))
+}
+
 var snapshotTask = background.Task{
 	Name: "snapshot", Problem: "failed to take a snapshot",
 	Action: checkDataDir + "; the log grows until a snapshot succeeds",
@@ -205,19 +210,26 @@ func (n *Node) snapshotNow() {
 	n.snapshots.Report(err)
 	var retry *time.Time
 	if err != nil {
-		retry = new(time.Now().Add(snapshotRetryPause + snapshotRetryFactor*time.Since(begun)))
+		retry = new(nextSnapshotAttempt(begun))
 	}
 	n.snapshotRetry.Store(retry)
 }
 
-// retrySnapshots repeats a failed snapshot, so that the failure ends with its cause even on an idle member. While the disk is
-// nearly full, it leaves that to reclaimSpace.
+// retrySnapshots repeats a failed snapshot, so that the failure ends with its cause even on an idle member.
 func (n *Node) retrySnapshots() {
 	for n.sleep(snapshotRetryPause) {
-		retry := n.snapshotRetry.Load()
-		due := retry != nil && time.Now().After(*retry) && !n.disk.full.Load()
-		if due && n.size.running.CompareAndSwap(false, true) {
-			n.compact(n.raft.ReloadableConfig().TrailingLogs)
+		if n.snapshotRetry.Load() != nil {
+			n.trySnapshot()
 		}
+	}
+}
+
+// trySnapshot takes a snapshot, unless one is running or has failed recently. While the disk is nearly full, it leaves that
+// to reclaimSpace.
+func (n *Node) trySnapshot() {
+	retry := n.snapshotRetry.Load()
+	paused := retry != nil && !time.Now().After(*retry)
+	if !paused && !n.disk.full.Load() && n.size.running.CompareAndSwap(false, true) {
+		n.compact(n.raft.ReloadableConfig().TrailingLogs)
 	}
 }

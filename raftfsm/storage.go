@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,9 +24,6 @@ const (
 	// bootstraps a cluster.
 	JoinFile = "join.json"
 )
-
-// maxMembersBytes limits the size of MembersFile and JoinFile.
-const maxMembersBytes = 1 << 20
 
 // Join describes the cluster that a new member joins.
 type Join struct {
@@ -202,7 +200,19 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 	f.Logs, f.Stable, f.Snaps = logs, stable, snaps
 	f.DropOlder, f.Shrink, f.Upgrade = files.DropOlder, logs.Shrink, f.upgrade
 	f.TrialWrite = f.trialWrite
+	f.checkFiles = f.checkDataFiles
+	f.checkSnapshots = func() (missing, misnamed error) { return files.Check(snaps.Newest()) }
 	return nil
+}
+
+// checkDataFiles returns an error if a file that the next start needs has been deleted, replaced or edited.
+func (f *Folder) checkDataFiles() error {
+	list := MembersFile
+	if f.Joined {
+		list = JoinFile
+	}
+	_, err := f.store.ReadJSON(filename.Join(f.Dir, list)) // A start can do without the file, but not with a damaged one.
+	return cmp.Or(f.store.CheckFiles(), guard.EvidenceOfDamage(err))
 }
 
 // trialWrite implements Storage.TrialWrite. It removes the file's name first, so that a crash leaves no data behind.
@@ -238,9 +248,6 @@ func readJSON(store *guard.Store, path string, v any) error {
 	b, err := store.ReadJSON(path)
 	if err != nil {
 		return err
-	}
-	if len(b) > maxMembersBytes {
-		return fmt.Errorf("%s has %d bytes, the limit is %d", path, len(b), maxMembersBytes)
 	}
 	if err := json.Unmarshal(b, v); err != nil {
 		return guard.Damaged(path, err, "the file cannot be decoded")

@@ -2,17 +2,14 @@ package raftfsm
 
 import (
 	"cmp"
-	"errors"
 	"log/slog"
 	"math"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"holt/raftfsm/background"
 	"holt/raftfsm/command"
-	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
@@ -89,9 +86,7 @@ func (n *Node) watchDisk() {
 	}
 	tick := time.NewTicker(diskCheckEvery)
 	defer tick.Stop()
-	files := background.Track(n.log, dataFilesTask)
 	for {
-		files.Report(checkDataFiles(n.cfg.Storage.Dir))
 		n.checkDisk()
 		n.sampleDiskShare()
 		if n.disk.full.Load() {
@@ -107,25 +102,6 @@ func (n *Node) watchDisk() {
 			return
 		}
 	}
-}
-
-var dataFilesTask = background.Task{
-	Name: "data_files", Problem: "a file of the data directory is gone, so this member would not survive a restart", Severe: true,
-	Action: "run 'holt snapshot save' before you stop any member; then move this one's data directory aside and start it with HOLT_REPLACE=true, " +
-		"or restore that backup if no quorum has its files",
-}
-
-// checkDataFiles returns an error if a file that the next start needs has been deleted. Writes to such a file still succeed.
-func checkDataFiles(dir string) error {
-	if dir == "" {
-		return nil
-	}
-	for _, name := range []string{guard.BoltFile, guard.JournalFile, guard.IdentityFile} {
-		if _, err := os.Stat(filename.Join(dir, name)); errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
 }
 
 func (n *Node) checkDisk() {

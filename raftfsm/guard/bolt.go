@@ -51,22 +51,23 @@ func openBolt(names files, path string) (*Bolt, error) {
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	store, err := openBoltStore(path)
+	store, file, err := openBoltStore(path)
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	if err := removeIfExists(path + replacementSuffix); err != nil { // An interrupted Shrink may have left this file.
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close(), lock.Close())
 	}
-	b := &Bolt{files: names, path: path, lock: lock, store: store, gap: contents.gap}
+	b := &Bolt{files: names, path: path, lock: lock, store: store, file: file, gap: contents.gap}
 	for key, hasChecksum := range contents.keys {
 		b.keys.Store(key, hasChecksum)
 	}
 	return b, nil
 }
 
-// openBoltStore opens and locks the file at path. It fails if the file was replaced while it waited for the lock.
-func openBoltStore(path string) (*raftboltdb.BoltStore, error) {
+// openBoltStore opens and locks the file at path, and also returns the handle that the store owns. It fails if the file was
+// replaced while it waited for the lock.
+func openBoltStore(path string) (*raftboltdb.BoltStore, *os.File, error) {
 	var opened *os.File
 	options := boltOptions()
 	options.OpenFile = func(name string, flag int, mode os.FileMode) (f *os.File, err error) {
@@ -77,14 +78,14 @@ func openBoltStore(path string) (*raftboltdb.BoltStore, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, errLocked(path)
+		return nil, nil, errLocked(path)
 	case err != nil:
-		return nil, fmt.Errorf("open %s: %w", path, err)
+		return nil, nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	if !isFileAt(opened, path) { // The previous lock holder replaced the file and then released the old one.
-		return nil, errors.Join(errLocked(path), store.Close())
+		return nil, nil, errors.Join(errLocked(path), store.Close())
 	}
-	return store, nil
+	return store, opened, nil
 }
 
 // isFileAt reports whether path still refers to the open file f.

@@ -30,8 +30,9 @@ type Bolt struct {
 	// mayChunk means that no program before cluster version 9 will open the file; see bolt_chunks.go.
 	mayChunk atomic.Bool
 
-	mu    sync.RWMutex // guards store; held for reading during each call, and for writing by Shrink and Close
+	mu    sync.RWMutex // guards store and file; held for reading during each call, and for writing by Shrink and Close
 	store *raftboltdb.BoltStore
+	file  *os.File // the handle that store uses; see checkFile
 }
 
 var _ Raw = (*Bolt)(nil)

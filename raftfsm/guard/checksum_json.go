@@ -19,6 +19,9 @@ const (
 	jsonWhiteSpace    = " \t\r\n"
 )
 
+// maxJSONFileBytes limits the JSON files of a data directory, which hold at most a list of members.
+const maxJSONFileBytes = 1 << 20
+
 var errFileChecksum = errors.New("the checksum does not match")
 
 // appendChecksumLine appends the checksum line for the JSON text b.
@@ -49,7 +52,7 @@ func verifyJSON(b []byte) error {
 // readJSONFile returns the verified contents of the JSON file at path. Damage causes a *StoreError, and so does a missing
 // checksum if one is required.
 func readJSONFile(path string, checksumRequired bool) ([]byte, error) {
-	b, err := os.ReadFile(path)
+	b, err := readSmallFile(path, maxJSONFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +69,8 @@ func (s *Store) ReadJSON(path string) ([]byte, error) { return readJSONFile(path
 
 // addFileChecksum adds a checksum to the JSON file at path, unless the file has one, is damaged or does not exist.
 func addFileChecksum(names files, path string) error {
-	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
+	b, err := readSmallFile(path, maxJSONFileBytes)
+	if errors.Is(err, os.ErrNotExist) || EvidenceOfDamage(err) != nil {
 		return nil
 	}
 	if err != nil || !errors.Is(verifyJSON(b), errNoChecksum) {

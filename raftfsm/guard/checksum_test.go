@@ -34,7 +34,7 @@ func asOlderProgram(t *testing.T, dir string, change func(Raw)) {
 		}
 		return b
 	})
-	db, err := openBoltStore(filepath.Join(dir, BoltFile))
+	db, _, err := openBoltStore(filepath.Join(dir, BoltFile))
 	noError(t, err)
 	change(db)
 	noError(t, db.Close())

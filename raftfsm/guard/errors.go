@@ -26,6 +26,8 @@ const (
 	ReasonDamaged Reason = "damaged"
 	// ReasonRecovery means that a recovery of the directory was started but not finished.
 	ReasonRecovery Reason = "recovery"
+	// ReasonCopy means that a snapshot was copied or renamed. The other files may be intact.
+	ReasonCopy Reason = "copy"
 	// ReasonInaccessible means that a file could not be examined, for a reason that says nothing about its contents.
 	ReasonInaccessible Reason = "inaccessible"
 )
@@ -52,6 +54,9 @@ func (r Reason) advice() string {
 		return "start the member with the name and cluster that the directory belongs to, or give this member its own data directory"
 	case ReasonRecovery:
 		return "run holt recover again on this data directory to finish the recovery"
+	case ReasonCopy:
+		return "move that copy out of the data directory, keep everything else, and try again; " +
+			"if it is a snapshot that was renamed, give it its original name instead"
 	case ReasonInaccessible:
 		return "keep the data directory, remove the cause of this error, and try again"
 	default:
@@ -93,4 +98,14 @@ func (e *StoreError) Unwrap() error { return e.Err }
 // no evidence of damage, such as a missing permission, the reason is ReasonInaccessible instead.
 func Damaged(path string, cause error, format string, args ...any) *StoreError {
 	return refuse(ReasonDamaged, path, cause, format, args...)
+}
+
+// EvidenceOfDamage returns the problem that a *StoreError describes, without the advice, which is meant for a start. It
+// returns nil for an error that says nothing about the contents of a file.
+func EvidenceOfDamage(err error) error {
+	refused, ok := errors.AsType[*StoreError](err)
+	if !ok || refused.Reason == ReasonInaccessible {
+		return nil
+	}
+	return fmt.Errorf("%s: %s", refused.Path, refused.Detail)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"holt/raftfsm/filename"
@@ -68,6 +69,20 @@ func syncParent(names files, dir string) error {
 		return syncDisk(dir)
 	}
 	return err
+}
+
+// readSmallFile is like os.ReadFile, but returns a *StoreError for a file of more than limit bytes.
+func readSmallFile(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if int64(len(b)) > limit {
+		return nil, refuse(ReasonDamaged, path, nil, "the file is too large: the limit is %d bytes", limit)
+	}
+	return b, err
 }
 
 // WriteFile atomically creates or replaces the file at path and returns once it is durable.

@@ -46,6 +46,9 @@ type Store struct {
 	dir   string
 	files files
 
+	journalFile  *os.File // the handle that Log owns
+	journalBytes int64    // its size, which is fixed
+
 	hasChecksums atomic.Bool // see HasChecksums
 	upgraded     atomic.Bool // Identity.upgraded, for concurrent readers
 	logVerified  bool        // AddChecksums has verified the log
@@ -56,7 +59,7 @@ func assembleStore(names files, dir string, db *Bolt, id Identity) (*Store, erro
 	s := &Store{StableStore: db, db: db, Identity: id, dir: dir, files: names}
 	db.mayChunk.Store(id.upgraded)
 	var err error
-	if s.Log, err = openJournal(dir, id.Store, db, s.reportFailure); err != nil {
+	if s.Log, err = s.openJournal(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	s.upgraded.Store(id.upgraded)

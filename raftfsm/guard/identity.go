@@ -50,15 +50,12 @@ type identityFile struct {
 
 // readIdentity reads the identity file at path. It returns nil if the file does not exist.
 func readIdentity(path string) (*Identity, error) {
-	b, err := os.ReadFile(path)
+	b, err := readSmallFile(path, maxIdentityBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the identity file: %w", err)
-	}
-	if len(b) > maxIdentityBytes {
-		return nil, refuse(ReasonDamaged, path, nil, "the identity file is too large: it has %d bytes, and the limit is %d", len(b), maxIdentityBytes)
 	}
 	f, err := decodeIdentity(b)
 	if err != nil {

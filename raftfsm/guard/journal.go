@@ -13,10 +13,10 @@ import (
 	"holt/raftfsm/journal"
 )
 
-// openJournal opens the directory's journal in front of db. It converts panics in db to errors, as package journal
+// openJournal opens the directory's journal in front of raft.db. It converts panics in raft.db to errors, as package journal
 // requires.
-func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log, error) {
-	path := filename.Join(dir, JournalFile)
+func (s *Store) openJournal() (*journal.Log, error) {
+	path := filename.Join(s.dir, JournalFile)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, refuse(ReasonDamaged, path, nil, "the journal, which holds the newest log entries, is missing")
@@ -24,18 +24,18 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 	if err != nil {
 		return nil, fmt.Errorf("open the journal: %w", err)
 	}
-	id, err := journalID(store)
+	id, err := journalID(s.Identity.Store)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	log, err := journal.Open(journal.Config{
-		File: journalFile{f}, ID: id, Below: panicSafeStore{db}, Passing: isCleanDiskFull, Failed: failed,
+		File: journalFile{f}, ID: id, Below: panicSafeStore{s.db}, Passing: isCleanDiskFull, Failed: s.reportFailure,
 	})
 	switch {
 	case errors.Is(err, journal.ErrForeign):
 		err = refuse(ReasonForeign, path, nil, "the file does not belong to this data directory: its store ID differs from the one in the identity file")
 	case errors.Is(err, journal.ErrStoreDamaged):
-		err = refuse(ReasonDamaged, db.path, err, "the file lacks entries that were moved to it from %s", JournalFile)
+		err = refuse(ReasonDamaged, s.db.path, err, "the file lacks entries that were moved to it from %s", JournalFile)
 	case errors.Is(err, journal.ErrDamaged):
 		err = refuse(ReasonDamaged, path, err, "the newest log entries cannot be read, or do not continue those in %s", BoltFile)
 	}
@@ -43,6 +43,10 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 		return nil, errors.Join(err, f.Close())
 	}
 	dropCache(f)
+	s.journalFile = f
+	if info, err := f.Stat(); err == nil {
+		s.journalBytes = info.Size()
+	}
 	return log, nil
 }
 

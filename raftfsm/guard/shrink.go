@@ -46,6 +46,10 @@ func (b *Bolt) Shrink() error {
 	if worth, err := b.worthShrinking(); !worth || err != nil {
 		return err
 	}
+	// Reopening a path that now names a copy would exchange the log and the vote for older ones.
+	if err := checkOpenFile(b.file, b.path); err != nil {
+		return fmt.Errorf("%w: %w", errShrinkAborted, err)
+	}
 	if err := b.store.Close(); err != nil {
 		return err
 	}
@@ -54,14 +58,15 @@ func (b *Bolt) Shrink() error {
 		return err
 	}
 	replacement := b.path + replacementSuffix
-	small, copyErr := compactInto(old, replacement)
+	small, smallFile, copyErr := compactInto(old, replacement)
 	if copyErr != nil {
 		copyErr = errors.Join(copyErr, removeIfExists(replacement), old.Close())
-		reopened, err := openBoltStore(b.path)
+		reopened, file, err := openBoltStore(b.path)
 		if err != nil {
 			return errors.Join(err, copyErr)
 		}
 		b.store = reopened
+		b.file = file
 		return fmt.Errorf("%w: %w", errShrinkAborted, copyErr)
 	}
 	err = b.files.Rename(replacement, b.path)
@@ -72,6 +77,7 @@ func (b *Bolt) Shrink() error {
 		return errors.Join(err, small.Close(), old.Close())
 	}
 	b.store = small
+	b.file = smallFile
 	return old.Close()
 }
 
@@ -87,13 +93,13 @@ func (b *Bolt) worthShrinking() (bool, error) {
 
 // compactInto durably copies a database to a new file and opens the copy, so that the copy is locked before it is
 // renamed.
-func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
+func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, *os.File, error) {
 	if err := removeIfExists(path); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	to, err := bbolt.Open(path, 0o600, boltOptions())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	copyAccess(from.Path(), path)
 	to.NoSync = true // One sync at the end is enough, because the copy is not used until it is complete.
@@ -102,7 +108,7 @@ func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 		err = to.Sync()
 	}
 	if err = errors.Join(err, to.Close()); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	return openBoltStore(path)
 }

@@ -226,3 +226,19 @@ func TestDirectoryStaysLockedWhileTheLogFileIsClosed(t *testing.T) {
 		t.Errorf("a second OpenStore() while raft.db is closed = %v, want ReasonLocked", err)
 	}
 }
+
+// Shrink reopens raft.db by its name. If that names an older copy, the store must keep the file that it has.
+func TestShrinkDoesNotAdoptACopyOfTheLog(t *testing.T) {
+	store, dir := compactedStore(t, osFiles{})
+	defer store.Close()
+	noError(t, os.Rename(dir, dir+".old"))
+	noError(t, os.CopyFS(dir, os.DirFS(dir+".old")))
+	noError(t, os.RemoveAll(dir+".old"))
+	noError(t, store.SetUint64([]byte(keyCurrentTerm), 4))
+	if err := store.Shrink(); !errors.Is(err, errShrinkAborted) {
+		t.Errorf("Shrink() = %v, want errShrinkAborted", err)
+	}
+	if term, err := store.GetUint64([]byte(keyCurrentTerm)); term != 4 {
+		t.Errorf("after Shrink(), the term is %d, %v, want 4", term, err)
+	}
+}

@@ -41,6 +41,7 @@ func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, e
 
 // Create starts a new snapshot, whose files are as private as the log.
 func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	_, dirErr := os.Stat(s.dir)
 	inner, err := s.FileSnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil {
 		left, _ := fs.Glob(os.DirFS(s.dir), fmt.Sprintf("%d-%d-*%s", term, index, tmpSuffix))
@@ -64,6 +65,11 @@ func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, con
 	}
 	if err := (osFiles{}).SyncDir(path + tmpSuffix); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
+	}
+	if isMissing(dirErr) { // The directory of the snapshots was deleted, and the library has recreated it.
+		if err := (osFiles{}).SyncDir(filename.Dir(s.dir)); err != nil {
+			return nil, errors.Join(err, sink.Cancel())
+		}
 	}
 	return sink, nil
 }

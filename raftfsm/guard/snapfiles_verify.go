@@ -52,7 +52,7 @@ func snapshotIDs(dir string) (ids []string, err error) {
 // isStray reports whether a directory among the snapshots is one that the member did not create: a copy of another one, or
 // something like lost+found. A snapshot whose own name was damaged is neither.
 func isStray(dir, name string) bool {
-	b, err := os.ReadFile(filename.Join(dir, name, SnapshotMetaFile))
+	b, err := readSmallFile(filename.Join(dir, name, SnapshotMetaFile), maxJSONFileBytes)
 	if err != nil {
 		_, stateErr := os.Lstat(filename.Join(dir, name, stateFile))
 		return stateErr != nil && !unicode.IsDigit(rune(name[0]))
@@ -61,7 +61,7 @@ func isStray(dir, name string) bool {
 	if json.Unmarshal(b, &meta) != nil || meta.ID == name {
 		return false
 	}
-	original, err := os.ReadFile(filename.Join(dir, filepath.Base(meta.ID), SnapshotMetaFile))
+	original, err := readSmallFile(filename.Join(dir, filepath.Base(meta.ID), SnapshotMetaFile), maxJSONFileBytes)
 	return err == nil && bytes.Equal(bytes.TrimSpace(original), bytes.TrimSpace(b)) // Only the original may have got its checksum.
 }
 
@@ -123,6 +123,10 @@ func (s *SnapFiles) readMeta(id string) (*snapshotMeta, error) {
 	if err := decoder.Decode(meta); err != nil {
 		return nil, refuse(ReasonDamaged, path, err, "the file is damaged")
 	}
+	if len(meta.ID) != len(id) && strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
+		// Damage changes the characters of a name, but not their number.
+		return nil, refuse(ReasonCopy, filename.Dir(path), errSnapshotName, "the directory is a copy of snapshot %s, which no longer exists", meta.ID)
+	}
 	if meta.ID != id || !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
 		return nil, refuse(ReasonDamaged, path, errSnapshotName, "it describes snapshot %q with term %d and index %d", meta.ID, meta.Term, meta.Index)
 	}
@@ -147,6 +151,42 @@ func (s *SnapFiles) List() ([]*raft.SnapshotMeta, error) {
 		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index), cmp.Compare(b.ID, a.ID))
 	})
 	return list[:min(len(list), s.retain)], err
+}
+
+// Check examines the snapshots of a running member without reading their data. missing is an error if no complete snapshot
+// reaches the given index, which is 0 if none is needed. misnamed is an error if the name of a directory would stop a start.
+func (s *SnapFiles) Check(index uint64) (missing, misnamed error) {
+	if missing, misnamed = s.check(index); missing == nil && misnamed == nil {
+		return nil, nil
+	}
+	// The member may have deleted a snapshot after the directory was listed. Its successor exists by then.
+	return s.check(index)
+}
+
+func (s *SnapFiles) check(index uint64) (missing, misnamed error) {
+	ids, err := snapshotIDs(s.dir)
+	found := index == 0 || isInconclusive(err)
+	for _, id := range ids {
+		meta, err := s.readMeta(id)
+		switch {
+		case errors.Is(err, errSnapshotName):
+			misnamed = EvidenceOfDamage(err)
+		case err != nil:
+			found = found || isInconclusive(err)
+		case meta.Index >= index:
+			info, err := os.Stat(filename.Join(s.dir, id, stateFile))
+			found = found || isInconclusive(err) || err == nil && info.Size() == meta.Size
+		}
+	}
+	if !found {
+		missing = fmt.Errorf("%s has no complete snapshot up to entry %d", s.dir, index)
+	}
+	return missing, misnamed
+}
+
+// isInconclusive reports whether err only means that a file cannot be examined at the moment.
+func isInconclusive(err error) bool {
+	return err != nil && !isMissing(err) && EvidenceOfDamage(err) == nil
 }
 
 // Open verifies a snapshot and returns a reader of its data, which verifies it again. Sending a large snapshot takes long

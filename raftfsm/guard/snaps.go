@@ -50,14 +50,18 @@ func NewSnaps(store raft.SnapshotStore, logs *Logs) (*Snaps, error) {
 	return s, nil
 }
 
+// Newest returns the index of the newest snapshot that has become durable, or 0.
+func (s *Snaps) Newest() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest
+}
+
 // Create starts a new snapshot, unless one with a higher index already exists. Closing the returned sink makes the
 // snapshot durable and then reports it to Logs. Close fails if either step fails, or if a newer snapshot has become
 // durable in the meantime.
 func (s *Snaps) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	s.mu.Lock()
-	newest := s.newest
-	s.mu.Unlock()
-	if index < newest {
+	if newest := s.Newest(); index < newest {
 		return nil, fmt.Errorf("create snapshot at index %d: a newer snapshot at index %d already exists", index, newest)
 	}
 	inner, err := s.SnapshotStore.Create(version, index, term, conf, confIndex, trans)

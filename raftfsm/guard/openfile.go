@@ -1,0 +1,84 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"holt/raftfsm/filename"
+)
+
+// CheckFiles returns an error if the next start would not find the log and the identity that the store uses. Writes to a
+// file that has been deleted or replaced still succeed, so nothing else reveals it. A file that cannot be examined, as when
+// the process has run out of descriptors, is no error.
+func (s *Store) CheckFiles() error {
+	if err := s.db.checkFile(); err != nil {
+		return err
+	}
+	if err := checkOpenFile(s.journalFile, s.journalFile.Name()); err != nil {
+		return err
+	}
+	if info, err := s.journalFile.Stat(); err == nil && info.Size() < s.journalBytes {
+		return fmt.Errorf("%s has been truncated", s.journalFile.Name())
+	}
+	path := filename.Join(s.dir, IdentityFile)
+	switch id, err := readIdentity(path); {
+	case err != nil:
+		return EvidenceOfDamage(err)
+	case id == nil:
+		return fmt.Errorf("%s has been deleted", path)
+	case id.Store != s.Identity.Store:
+		return fmt.Errorf("%s has been replaced with that of another data directory", path)
+	}
+	return nil
+}
+
+// checkFile returns an error unless the path of the log file names the file that is open.
+func (b *Bolt) checkFile() error {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return checkOpenFile(b.file, b.path)
+}
+
+// checkOpenFile returns an error if path refers to another file than f, or to none.
+func checkOpenFile(f *os.File, path string) error {
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	var before, named, after unix.Stat_t
+	var statErr error
+	closedErr := conn.Control(func(fd uintptr) {
+		statErr = errors.Join(unix.Fstat(int(fd), &before), unix.Stat(path, &named), unix.Fstat(int(fd), &after))
+	})
+	switch {
+	case isMissing(statErr):
+		return fmt.Errorf("%s has been deleted or moved", path)
+	case errors.Is(statErr, unix.ESTALE):
+		return fmt.Errorf("%s has been deleted or replaced on its file server", path)
+	case statErr == nil && closedErr == nil && !isSameFile(&before, &named, &after):
+		return fmt.Errorf("%s has been replaced, and the member still writes to the earlier file", path)
+	}
+	return nil
+}
+
+// isMissing reports whether err means that a path leads to no file.
+func isMissing(err error) bool {
+	return errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
+}
+
+// isSameFile compares the file that a path names with an open file, which was examined before and after it.
+//
+// Some network and FUSE file systems give one file different inode numbers over time. Different numbers therefore count
+// only if the times of the last change differ too. No copy preserves that time.
+func isSameFile(before, named, after *unix.Stat_t) bool {
+	if before.Nlink == 0 && named.Nlink > 0 {
+		return false
+	}
+	if before.Dev == named.Dev && before.Ino == named.Ino {
+		return true
+	}
+	return before.Ctim.Nano() <= named.Ctim.Nano() && named.Ctim.Nano() <= after.Ctim.Nano()
+}

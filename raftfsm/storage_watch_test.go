@@ -1,0 +1,108 @@
+package raftfsm
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/background"
+	"holt/raftfsm/guard"
+)
+
+// storeSnapshot adds a snapshot to f, and returns its directory.
+func storeSnapshot(t *testing.T, f *Folder, index uint64) string {
+	t.Helper()
+	_, transport := raft.NewInmemTransport("a")
+	sink, err := f.Snaps.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, transport)
+	noError(t, err)
+	_, err = sink.Write([]byte("state"))
+	noError(t, errors.Join(err, sink.Close()))
+	return filepath.Join(f.Dir, guard.SnapshotDir, sink.ID())
+}
+
+func TestDataWatcherReportsWhatWouldHarmTheNextStart(t *testing.T) {
+	const noSnapshot = "no complete snapshot up to entry 2"
+	for name, tt := range map[string]struct {
+		mistake func(dir, snapshot string) error
+		want    string // a part of the only error, or "" for none
+	}{
+		"renamed and linked": {func(dir, _ string) error {
+			return errors.Join(os.Rename(dir, dir+".new"), os.Symlink(dir+".new", dir))
+		}, ""},
+		"moved to another disk and linked": {func(dir, _ string) error {
+			return errors.Join(os.CopyFS(dir+".new", os.DirFS(dir)), os.RemoveAll(dir), os.Symlink(dir+".new", dir))
+		}, guard.BoltFile + " has been replaced"},
+		"deleted":           {func(dir, _ string) error { return os.RemoveAll(dir) }, guard.BoltFile + " has been deleted"},
+		"journal deleted":   {func(dir, _ string) error { return os.Remove(dir + "/raft.journal") }, "raft.journal has been deleted"},
+		"journal truncated": {func(dir, _ string) error { return os.Truncate(dir+"/raft.journal", 0) }, "raft.journal has been truncated"},
+		"identity deleted":  {func(dir, _ string) error { return os.Remove(dir + "/identity.json") }, "identity.json has been deleted"},
+		"identity emptied":  {func(dir, _ string) error { return os.Truncate(dir+"/identity.json", 0) }, guard.IdentityFile},
+		"members emptied":   {func(dir, _ string) error { return os.Truncate(dir+"/members.json", 0) }, MembersFile},
+		"snapshots deleted": {func(dir, _ string) error { return os.RemoveAll(dir + "/snapshots") }, noSnapshot},
+		"newest deleted":    {func(_, snapshot string) error { return os.RemoveAll(snapshot) }, noSnapshot},
+		"state truncated":   {func(_, snapshot string) error { return os.Truncate(snapshot+"/state.bin", 1) }, noSnapshot},
+		"metadata deleted":  {func(_, snapshot string) error { return os.Remove(snapshot + "/meta.json") }, noSnapshot},
+		"snapshot copied":   {func(_, snapshot string) error { return os.CopyFS(snapshot+".bak", os.DirFS(snapshot)) }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, err := open(t, FolderConfig{Dir: filepath.Join(t.TempDir(), "data"), Name: "a", Members: threeMembers()})
+			noError(t, err)
+			defer f.Close()
+			tasks := background.NewList()
+			attempts := 0
+			w := newDataWatcher(&f.Storage, tasks.Logger(slog.DiscardHandler), func() { attempts++ })
+			storeSnapshot(t, f, 1)
+			noError(t, tt.mistake(f.Dir, storeSnapshot(t, f, 2)))
+			w.check()
+			got := tasks.Failures()
+			if tt.want == "" && len(got) != 0 || tt.want != "" && (len(got) != 1 || !strings.Contains(got[0].Error, tt.want)) {
+				t.Fatalf("Failures() = %v, want only %q", got, tt.want)
+			}
+			if (attempts == 1) != (tt.want == noSnapshot) {
+				t.Fatalf("the watcher tried to take %d snapshots after %q", attempts, tt.want)
+			}
+			if attempts == 0 {
+				return
+			}
+			if pause := time.Until(w.nextAttempt); pause <= 0 {
+				t.Errorf("the next attempt is due in %v, want a pause", pause)
+			}
+			storeSnapshot(t, f, 2)
+			w.check()
+			if got := tasks.Failures(); len(got) != 0 {
+				t.Errorf("after another snapshot, Failures() = %v, want none", got)
+			}
+		})
+	}
+}
+
+func TestACopyThatOutlivesItsSnapshotIsNamed(t *testing.T) {
+	cfg := FolderConfig{Dir: t.TempDir(), Name: "a", Members: threeMembers()}
+	f, err := open(t, cfg)
+	noError(t, err)
+	original := storeSnapshot(t, f, 1)
+	copied := original + ".bak"
+	noError(t, os.CopyFS(copied, os.DirFS(original)))
+	storeSnapshot(t, f, 2)
+	noError(t, f.DropOlder())
+	if missing, misnamed := f.checkSnapshots(); missing != nil || misnamed == nil || !strings.Contains(misnamed.Error(), copied) {
+		t.Errorf("checkSnapshots() = %v, %v, want only an error that names the copy", missing, misnamed)
+	}
+	noError(t, f.Close())
+
+	_, err = open(t, cfg)
+	refused, ok := errors.AsType[*guard.StoreError](err)
+	if !ok || refused.Path != copied || !strings.Contains(refused.Advice, "move that copy") || strings.Contains(refused.Advice, "aside") {
+		t.Fatalf("OpenFolder() = %v, want the advice to move only the copy", err)
+	}
+	noError(t, os.RemoveAll(copied))
+	f, err = open(t, cfg)
+	noError(t, err)
+	noError(t, f.Close())
+}
