@@ -23,7 +23,11 @@ func taskMetric(m *harness.Member, task string) float64 {
 // awaitFailingTask waits until the diagnosis, the metric and the log all report a task of m.
 func (o *onCall) awaitFailingTask(m *harness.Member, task, cause string) wire.Finding {
 	o.t.Helper()
-	f := o.awaitFinding(wire.Warning, "task_failing", "the task "+task+" of "+m.Name)
+	summary := "the task " + task + " of " + m.Name
+	if task == "process" {
+		summary = m.Name + " keeps crashing"
+	}
+	f := o.awaitFinding(wire.Warning, "task_failing", summary)
 	o.awaitFinding(wire.Warning, "task_failing", cause)
 	harness.EventuallyObserved(o.t, harness.SettleTime, "the metric and the log report "+task, func() (any, bool) {
 		metric, logged := taskMetric(m, task), m.Log.Has("task="+task, cause)

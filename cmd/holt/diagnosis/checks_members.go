@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -212,7 +213,7 @@ func checkTasks(e *Examination, r *reporter) {
 					f.detail += "; " + failure.Error
 				}
 			} else if !e.reportedElsewhere(failure) {
-				f = r.add(wire.Warning, m.Name, "the task %s of %s fails: %s", failure.Name, m.Name, failure.Problem).advise("%s", failure.Action)
+				f = r.add(wire.Warning, m.Name, "%s", describeFailure(m.Name, failure)).advise("%s", failure.Action)
 				f.subject = failure.Problem
 				f.detail = failure.Error
 				f.Since = m.localTime(failure.Since)
@@ -220,6 +221,17 @@ func checkTasks(e *Examination, r *reporter) {
 			}
 		}
 	}
+}
+
+// CrashLoopTask is the name under which a member reports that its process keeps crashing.
+const CrashLoopTask = "process"
+
+// describeFailure returns the summary of the finding for a member's failure.
+func describeFailure(member string, failure background.Failure) string {
+	if failure.Name == CrashLoopTask {
+		return member + " keeps crashing or being killed"
+	}
+	return fmt.Sprintf("the task %s of %s fails: %s", failure.Name, member, failure.Problem)
 }
 
 // reportedElsewhere reports whether another check covers a failure.

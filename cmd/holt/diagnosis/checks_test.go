@@ -47,6 +47,7 @@ func describe(e *Examination, detailed bool) string {
 // exactly one finding with the right severity. Values within the thresholds and missing facts give none.
 func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	const day = 24 * time.Hour
+	crashes := background.Failure{Task: background.Task{Name: "process", Problem: "it crashes", Action: "read the log"}, Error: "it has restarted"}
 	sweep := background.Failure{Task: background.Task{Name: "sweep", Problem: "cannot sweep"}, Error: "no broom"}
 	certificate := func(life, left time.Duration) func(*Member) {
 		return func(m *Member) {
@@ -78,6 +79,7 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 		{func(m *Member) { delete(m.Facts.Settings, "HOLT_MAX_DATA_BYTES") }, ""},
 		{func(m *Member) { m.Facts.Superuser = "other" }, "warning settings: the members differ in HOLT_SUPER: digest 1 on m1 and m3; digest 2 on m2"},
 		{func(m *Member) { m.Facts.Failures = []background.Failure{sweep, sweep} }, "warning task_failing: the task sweep of m2 fails: cannot sweep: no broom"},
+		{func(m *Member) { m.Facts.Failures = []background.Failure{crashes} }, "warning task_failing: m2 keeps crashing or being killed: it has restarted"},
 		{certificate(day, 2*day), "critical certificate: the certificate in HOLT_TLS_CERT of m2 is not valid for another 24 hours"},
 		{certificate(90*day, 15*day), ""},
 		{certificate(90*day, 13*day), "warning certificate: the certificate in HOLT_TLS_CERT of m2 expires in 13 days"},

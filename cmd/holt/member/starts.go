@@ -35,7 +35,7 @@ func (m *member) recordStart() {
 		m.memory.RecordStart(s)
 	}
 	status := background.Track(m.log, background.Task{
-		Name: "process", Problem: "the process keeps crashing or being killed", Lapse: crashWindow,
+		Name: diagnosis.CrashLoopTask, Problem: "the process keeps crashing or being killed", Lapse: crashWindow,
 		Action: "read the end of the previous process's log, and look for a memory limit or a liveness probe that kills it",
 	})
 	if n := recentCrashes(m.starts); n >= minCrashes {
