@@ -120,3 +120,23 @@ func TestSubcommandsExplainCertificateErrors(t *testing.T) {
 		t.Errorf("holt health for the local TLS member: exit status %d, stdout %q, stderr %q; want 0", exit, out, err)
 	}
 }
+
+func TestARenewalKeepsTheHostsOrNamesThoseThatItDrops(t *testing.T) {
+	dir := t.TempDir()
+	runCerts(t, dir, "m1=m1.example,10.1.2.3")
+	for _, step := range []struct{ args, output, hosts string }{
+		{"m1", " is valid until ", "[localhost m1 m1.example] [127.0.0.1 ::1 10.1.2.3]"},
+		{"m1 --renew", " is renewed, ", "[localhost m1 m1.example] [127.0.0.1 ::1 10.1.2.3]"},
+		{"m1=m1.example", "no longer covers 10.1.2.3\n", "[localhost m1 m1.example] [127.0.0.1 ::1]"},
+		{"m1= --json", `"dropped_hosts":["m1.example"]`, "[localhost m1] [127.0.0.1 ::1]"},
+	} {
+		out := runCerts(t, append([]string{dir}, strings.Fields(step.args)...)...)
+		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "m1.crt"), filepath.Join(dir, "m1.key"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if hosts := fmt.Sprint(pair.Leaf.DNSNames, pair.Leaf.IPAddresses); hosts != step.hosts || !strings.Contains(out, step.output) {
+			t.Errorf("holt certs %s printed %q and left the hosts %s, want %q and %s", step.args, out, hosts, step.output, step.hosts)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,6 +46,7 @@ func (Certs) Help() string {
   holt certs certs m1=m1.example.com m2=m2.example.com m3=m3.example.com --client bob
 
 To renew the certificates that are due, run it again, with or without the names. Members reload them automatically.
+A bare NAME keeps the hosts of its certificate. NAME=HOSTS replaces them, and the output names those that it drops.
 
 Warning: anyone who has ca.key can issue a certificate for any identity. Do not keep it on a member.`
 }
@@ -76,8 +78,11 @@ func (cmd *Certs) Run(con *cli.Console) error {
 		return err
 	}
 	for _, h := range existing {
-		if !slices.ContainsFunc(subjects, func(n certSubject) bool { return n.Name == h.Name }) {
+		switch i := slices.IndexFunc(subjects, func(n certSubject) bool { return n.Name == h.Name }); {
+		case i < 0:
 			subjects = append(subjects, h)
+		case slices.Contains(cmd.Members, h.Name): // The name has no "=", so the member keeps its hosts.
+			subjects[i].Hosts = append(subjects[i].Hosts, hostsNotIn(subjects[i].Hosts, h.Hosts)...)
 		}
 	}
 	for _, h := range subjects {
@@ -139,7 +144,7 @@ func (cmd *Certs) authority(con *cli.Console) (*certs.Authority, error) {
 		return nil, err
 	}
 	if cert, key, err = ca.PEM(); err == nil {
-		err = cmd.write(con, caName, "new", cert, key, ca.Expires())
+		err = cmd.write(con, caName, cert, key, certReport{State: "new", ValidUntil: day(ca.Expires())})
 	}
 	return ca, err
 }
@@ -181,18 +186,30 @@ func hostsOf(c *x509.Certificate) []string {
 	return hosts
 }
 
+// hostsNotIn returns those of hosts that list lacks, however the two spell them.
+func hostsNotIn(list, hosts []string) []string {
+	return slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
+		ip := net.ParseIP(host)
+		return slices.ContainsFunc(list, func(other string) bool {
+			return strings.EqualFold(host, other) || ip != nil && ip.Equal(net.ParseIP(other))
+		})
+	})
+}
+
 // issueIfNeeded issues a certificate unless the directory has one that is up to date.
 func (cmd *Certs) issueIfNeeded(con *cli.Console, ca *certs.Authority, h certSubject) error {
 	now, err := cmd.current(h.Name)
-	why := "renewed"
+	report := certReport{State: "renewed"}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		why = "new"
+		report.State = "new"
 	case err != nil:
 		return err
 	case cmd.upToDate(ca, now, h):
-		return con.Report(certReport{cmd.path(h.Name, ".crt"), "kept", day(now.NotAfter)},
+		return con.Report(certReport{File: cmd.path(h.Name, ".crt"), State: "kept", ValidUntil: day(now.NotAfter)},
 			"%s is valid until %s\n", cmd.path(h.Name, ".crt"), day(now.NotAfter))
+	default:
+		report.DroppedHosts = hostsNotIn(h.Hosts, hostsOf(now))
 	}
 	h.Life = time.Duration(cmd.Days) * 24 * time.Hour
 	issue := ca.IssueMember
@@ -207,7 +224,8 @@ func (cmd *Certs) issueIfNeeded(con *cli.Console, ca *certs.Authority, h certSub
 	if until.After(ca.Expires()) {
 		until = ca.Expires()
 	}
-	return cmd.write(con, h.Name, why, cert, key, until)
+	report.ValidUntil = day(until)
+	return cmd.write(con, h.Name, cert, key, report)
 }
 
 // upToDate reports whether the certificate can be kept.
@@ -219,8 +237,8 @@ func (cmd *Certs) upToDate(ca *certs.Authority, c *x509.Certificate, h certSubje
 	return !cmd.Renew && !due && slices.Equal(have, want) && (certs.IsMembers(c) != nil) == h.client && ca.Signed(c)
 }
 
-// write saves a certificate and its key in the directory.
-func (cmd *Certs) write(con *cli.Console, name, why string, cert, key []byte, until time.Time) error {
+// write saves a certificate and its key in the directory, and prints the report with the name of the file.
+func (cmd *Certs) write(con *cli.Console, name string, cert, key []byte, report certReport) error {
 	for _, f := range []struct {
 		extension string
 		text      []byte
@@ -229,8 +247,12 @@ func (cmd *Certs) write(con *cli.Console, name, why string, cert, key []byte, un
 			return err
 		}
 	}
-	return con.Report(certReport{cmd.path(name, ".crt"), why, day(until)},
-		"%s is %s, valid until %s\n", cmd.path(name, ".crt"), why, day(until))
+	report.File = cmd.path(name, ".crt")
+	dropped := ""
+	if len(report.DroppedHosts) > 0 {
+		dropped = "; it no longer covers " + cli.Printable(strings.Join(report.DroppedHosts, ", "))
+	}
+	return con.Report(report, "%s is %s, valid until %s%s\n", report.File, report.State, report.ValidUntil, dropped)
 }
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
@@ -240,4 +262,6 @@ type certReport struct {
 	File       string `json:"file"`
 	State      string `json:"state"` // new, renewed or kept
 	ValidUntil string `json:"valid_until"`
+	// DroppedHosts are the hosts that only the previous certificate had.
+	DroppedHosts []string `json:"dropped_hosts,omitempty"`
 }
