@@ -158,7 +158,7 @@ func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 }
 
 func parseIDArray(body string) (ids []string, err error) {
-	if _, values := countJSON(body); values > MaxKeepalives {
+	if _, values := wire.CountJSON(body); values > MaxKeepalives {
 		return nil, tooManyIDs(values)
 	}
 	if err := wire.Decode(body, &ids); err != nil {
