@@ -306,6 +306,7 @@ linters:
             - holt/cmd/holt/access
             - holt/cmd/holt/backup
             - holt/cmd/holt/internal/cli$
+            - holt/cmd/holt/internal/linediff
             - holt/cmd/holt/internal/source
             - holt/cmd/holt/leash
             - holt/cmd/holt/plural
@@ -329,7 +330,6 @@ linters:
             - github.com/alecthomas/kong
             - github.com/netresearch/go-cron
             - golang.org/x/sys/unix
-            - github.com/aymanbagabas/go-udiff
             - golang.org/x/term
         cmd-member: # subcommands that run a member or work on its data directory
           list-mode: strict

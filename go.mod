@@ -27,7 +27,6 @@ require (
 
 require (
 	filippo.io/age v1.4.0
-	github.com/aymanbagabas/go-udiff v0.4.2
 	github.com/chromedp/cdproto v0.162.1
 	github.com/chromedp/chromedp v0.24.8
 	github.com/go-jose/go-jose/v4 v4.1.9

@@ -128,7 +128,7 @@ func TestACLGetEscapesControlCharacters(t *testing.T) {
 	if _, err := node.Propose(context.Background(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
 		t.Fatal(err)
 	}
-	if out, _ := mustExit(t, cli.ExitDone, "", "acl", "get", "/a"); out != `x509:CN=é\x1b[2J\u009b\nworld:cdrwa`+"\nworld:anyone:r\n" {
+	if out, _ := mustExit(t, cli.ExitDone, "", "acl", "get", "/a"); out != `x509:"CN=é\x1b[2J\u009b\nworld":cdrwa`+"\nworld:anyone:r\n" {
 		t.Errorf("acl get printed %q, want escaped control characters", out)
 	}
 }

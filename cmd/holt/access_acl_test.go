@@ -1,12 +1,16 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/httpapi/wire"
+	"holt/tests/tier"
 )
 
 // acl set accepts the format that acl get prints, and auth stands for the user given with --user. A caller without read
@@ -87,4 +91,49 @@ func TestADenialWithoutASuperuserSaysHowToConfigureOne(t *testing.T) {
 	if _, _, message := holt(t.Context(), "", "set", "/motd", "new"); !strings.Contains(message, "--user") {
 		t.Errorf("a write that an ACL denies printed %q, want the advice to log in", message)
 	}
+}
+
+func TestAPrintedACLMeansTheSameToSet(t *testing.T) {
+	serve(t)
+	for _, id := range []string{"sso:a,b:c", "sso:x:r,world:anyone", "sso:x:r world:anyone", "sso:a\u200db"} {
+		mustExit(t, 0, "", "acl", "set", "/app/x", fmt.Sprintf("group:%q:r", id), "ip:127.0.0.1:cdrwa")
+		printed, _ := mustExit(t, 0, "", "acl", "get", "/app/x")
+		mustExit(t, 0, "", append([]string{"acl", "set", "/app/y"}, strings.Fields(printed)...)...)
+		out, _ := mustExit(t, 0, "", "acl", "get", "/app/y", "--json")
+		var got wire.ACL
+		if err := json.Unmarshal([]byte(out), &got); err != nil || len(got.ACL) != 2 || got.ACL[0].ID != id {
+			t.Errorf("acl set read %q as %s, want the group %q and one address", printed, out, id)
+		}
+	}
+}
+
+// longACL returns an ACL with n entries that admits the tests.
+func longACL(n int) string {
+	entries := []string{"ip:127.0.0.1:cdrwa"}
+	for i := 1; i < n; i++ {
+		entries = append(entries, fmt.Sprintf("ip:10.0.%d.%d:r", i/256, i%256))
+	}
+	return strings.Join(entries, ",")
+}
+
+// The ACLs of these 101 znodes have more JSON values than one transaction may have.
+func TestLongACLsAreSetCopiedAndMovedInBatches(t *testing.T) {
+	tier.Slow(t)
+	addChildren(serve(t), "/long", 100, "v")
+	expectRun(t, 0, "101 changed", "acl set -R /long "+longACL(700))
+	expectRun(t, 0, "", "cp /long /copy")
+	expectRun(t, 0, "", "mv /copy /moved")
+	expectRun(t, 0, "", "diff /long /moved")
+	expectRun(t, cli.ExitRefused, "does not fit in one transaction", "cp --atomic /long /atomic")
+}
+
+// Each of these ACLs has 60 KB, so together they exceed the bytes of a transaction, but not those of a request.
+func TestLargeACLsAreSetInBatches(t *testing.T) {
+	tier.Slow(t)
+	addChildren(serve(t), "/large", 100, "v")
+	entries := "ip:127.0.0.1:cdrwa"
+	for i := range 300 {
+		entries += fmt.Sprintf(",x509:CN=%0200d:r", i)
+	}
+	expectRun(t, 0, "101 changed", "acl set -R /large "+entries)
 }

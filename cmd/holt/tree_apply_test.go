@@ -582,3 +582,17 @@ func TestApplyWarnsOnceAboutAnUnsupportedYAMLTagButNotAboutStandardTags(t *testi
 		})
 	}
 }
+
+func TestApplyMarksOnlyTheChangedLines(t *testing.T) {
+	serve(t)
+	var before, after string
+	for i := range 600 {
+		before += fmt.Sprintf("host-%d = a\n", i)
+		after += fmt.Sprintf("host-%d = %c\n", i, "aaab"[i%4])
+	}
+	mustExit(t, 0, before, "set", "/app/hosts", "-")
+	plan, _ := mustExit(t, 0, fmt.Sprintf(`{"hosts":%q}`, after), "apply", "/app", "-", "--diff")
+	if removed := strings.Count(plan, "-host"); removed != 150 {
+		t.Errorf("holt apply --diff marks %d lines as removed, want 150", removed)
+	}
+}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode"
+	"unicode/utf8"
 )
 
 // EntryText holds the fields of an entry before they have been validated.
@@ -49,12 +51,22 @@ var possibleBoundary = sync.OnceValue(func() *regexp.Regexp {
 // quotedID matches an ID in double quotes, with the colons around it.
 var quotedID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`:"(?:[^"\\]|\\.)*":`) })
 
-// Text returns the entry in a form that Parse reads back. Unlike String, it quotes an ID that could be mistaken for a list.
-func (e Entry) Text() string {
-	if list, err := Split(e.String()); err != nil || len(list) != 1 || list[0].ID != e.Name {
-		e.Name = strconv.Quote(e.Name)
+// Text returns the entry in a form that Parse reads back. See EntryText.Text.
+func (e Entry) Text() string { return EntryText{e.Scheme.String(), e.Name, e.Perms.String()}.Text() }
+
+// Text returns the entry in a form that Split reads back, alone or in a list. It quotes only an ID that would be misread, or
+// that has invisible characters. A quoted ID has no spaces, so that a shell cannot split it into other entries.
+func (t EntryText) Text() string {
+	plain := t.Scheme + ":" + t.ID + ":" + t.Perms
+	const neighbour = "world:anyone:r"
+	list, err := Split(neighbour + " " + plain + " " + neighbour)
+	readsBack := err == nil && len(list) == 3 && list[1] == t
+	opensQuote := strings.Contains(plain, `:"`) // A later entry could close it.
+	visible := utf8.ValidString(t.ID) && !strings.ContainsFunc(t.ID, func(r rune) bool { return !unicode.IsGraphic(r) })
+	if readsBack && visible && !opensQuote {
+		return plain
 	}
-	return e.String()
+	return t.Scheme + ":" + strings.ReplaceAll(strconv.Quote(t.ID), " ", `\x20`) + ":" + t.Perms
 }
 
 // Split splits a list of scheme:id:perms entries that are separated by commas, semicolons or white space. An ID may

@@ -2,7 +2,10 @@ package acl
 
 import (
 	"slices"
+	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 // Parse accepts commas, white space and other common separators between ACL entries. It rejects an empty list, a
@@ -46,5 +49,35 @@ func TestParseReadsBackTheTextOfAnEntry(t *testing.T) {
 	}
 	if got := text(list(t, "user:'a':r")); got != "user:'a':r" {
 		t.Errorf("user:'a':r is parsed as %s, want it unchanged", got)
+	}
+}
+
+func TestSplitReadsBackAnyListOfTexts(t *testing.T) {
+	pieces := []string{"a", "r", ":", ",", " ", ";", `"`, "'", `\`, "\u00a0", "\u202e", "world:anyone", "user:", ":r"}
+	entry := rapid.Custom(func(t *rapid.T) EntryText {
+		id := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 1, 8).Draw(t, "id"), "")
+		return EntryText{"x509", id, rapid.SampledFrom([]string{"", "r"}).Draw(t, "perms")}
+	})
+	rapid.Check(t, func(t *rapid.T) {
+		want := rapid.SliceOfN(entry, 1, 3).Draw(t, "entries")
+		var texts []string
+		for _, e := range want {
+			texts = append(texts, e.Text())
+		}
+		list := strings.Join(texts, rapid.SampledFrom([]string{" ", ",", "\n"}).Draw(t, "separator"))
+		if got, err := Split(list); err != nil || !slices.Equal(got, want) {
+			t.Errorf("Split(%q) = %q, %v, want %q", list, got, err, want)
+		}
+	})
+}
+
+func TestOrdinaryIDsHaveNoQuotes(t *testing.T) {
+	for _, want := range []string{
+		"world:anyone:", "ip:2001:db8::/32:r", "digest:bob:x:r", "x509:CN=bob,O=Example Inc:r", "group:sso:Domain Admins:r",
+		"user:k8s:system:serviceaccount:a:b:r", "sasl:zk/host@EXAMPLE.COM:cdrwa",
+	} {
+		if entry, _ := cutFields(want); entry.Text() != want {
+			t.Errorf("Text() = %s, want %s", entry.Text(), want)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -46,8 +47,8 @@ func printACL(f *cli.ClientFlags, w io.Writer, list *wire.ACL) error {
 	if f.JSON {
 		return cli.WriteJSON(w, list)
 	}
-	for _, e := range list.ACL {
-		if _, err := fmt.Fprintf(w, "%s:%s:%s\n", e.Scheme, cli.Printable(e.ID), e.Perms); err != nil {
+	for _, entry := range cli.FormatACL(list.ACL) {
+		if _, err := fmt.Fprintln(w, entry); err != nil {
 			return err
 		}
 	}
@@ -82,7 +83,7 @@ func (cmd *aclSetCmd) Run(ctx context.Context, con *cli.Console, c *client.Clien
 	return printACL(&cmd.ClientFlags, con.Out, list)
 }
 
-// aclBatchOps is the number of ACLs that one transaction replaces.
+// aclBatchOps is the maximum number of ACLs that one transaction replaces.
 const aclBatchOps = 128
 
 // aclChanges is the result of acl set with --recursive or --migrate-digests.
@@ -105,9 +106,14 @@ func (cmd *aclSetCmd) setAll(ctx context.Context, con *cli.Console, c *client.Cl
 	if unreadable > 0 {
 		changes.firstFailure = cli.LocalProblem(wire.NoAuth, cmd.Path, "you lack read permission on %d of the znodes in %s", unreadable, cmd.Path)
 	}
+	limits, err := c.Limits(ctx)
+	if err != nil {
+		return err
+	}
+	limits.TxnBytes = math.MaxInt64 // Only the member knows the size of an ACL, because it expands the scheme auth.
 	// Children come first, so that an interrupted run can be repeated even if the new ACL hides the subtree from the caller.
 	slices.Reverse(ops)
-	for batch := range slices.Chunk(ops, aclBatchOps) {
+	for _, batch := range cli.Batches(ops, *limits, aclBatchOps) {
 		if err := changes.apply(ctx, c, batch); err != nil {
 			return cli.WithAdvice(err, fmt.Sprintf("changed %s before that; run the command again", plural.Count(changes.Changed, "ACL")))
 		}
@@ -166,12 +172,18 @@ func digestsToUsers(entries []wire.ACLEntry) (migrated []wire.ACLEntry) {
 	return migrated
 }
 
-// apply applies ops as one transaction. If a single znode causes it to be rejected, it applies them one at a time.
+// apply applies ops as one transaction, or in halves if that is too large. If a single znode causes it to be rejected, it
+// applies them one at a time.
 func (a *aclChanges) apply(ctx context.Context, c *client.Client, ops []wire.Op) error {
 	_, err := c.Txn(ctx, ops)
 	switch {
 	case err == nil:
 		a.Changed += len(ops)
+	case errors.Is(err, client.TooLarge) && len(ops) > 1:
+		if err := a.apply(ctx, c, ops[:len(ops)/2]); err != nil {
+			return err
+		}
+		return a.apply(ctx, c, ops[len(ops)/2:])
 	case !errors.Is(err, client.NoNode) && !errors.Is(err, client.NoAuth) && !errors.Is(err, client.BadVersion):
 		return err
 	case len(ops) > 1:

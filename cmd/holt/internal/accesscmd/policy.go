@@ -116,11 +116,7 @@ func printPolicies(f *cli.ClientFlags, w io.Writer, response any, policies ...wi
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, policy := range policies {
-		entries := make([]string, len(policy.ACL))
-		for i, e := range policy.ACL {
-			entries[i] = cli.OneLine(e.Scheme + ":" + e.ID + ":" + e.Perms)
-		}
-		fmt.Fprintf(table, "%s\t%s\n", cli.OneLine(policy.Path), strings.Join(entries, " "))
+		fmt.Fprintf(table, "%s\t%s\n", cli.OneLine(policy.Path), strings.Join(cli.FormatACL(policy.ACL), " "))
 	}
 	return table.Flush()
 }

@@ -9,7 +9,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/aymanbagabas/go-udiff"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 )
 
 // Printable returns a name with Go escapes in place of the characters that a terminal would interpret or hide.
@@ -34,6 +35,15 @@ func OneLine(s string) string {
 		}
 		return r
 	}, s)
+}
+
+// FormatACL returns the entries in the form that acl set and policy set read.
+func FormatACL(entries []wire.ACLEntry) []string {
+	texts := make([]string, len(entries))
+	for i, e := range entries {
+		texts[i] = acl.EntryText(e).Text()
+	}
+	return texts
 }
 
 // FormatSize formats a number of bytes with a binary unit.
@@ -69,12 +79,6 @@ func (con *Console) PrintChange(c TreeChange) error {
 		line = con.Painted(Yellow, fmt.Sprintf("~ %s (%s)", c.Path, strings.Join(c.What, ", ")))
 	}
 	return con.Report(c, "%s\n", line)
-}
-
-// DiffLines returns the hunks of a unified diff of two texts.
-func DiffLines(before, after string) []string {
-	lines := strings.Split(strings.TrimSuffix(udiff.Unified("old", "new", before, after), "\n"), "\n")
-	return lines[min(2, len(lines)):] // The first two lines name the files.
 }
 
 // PrintDiff prints the lines of a diff, indented and in colour. No line may be empty.

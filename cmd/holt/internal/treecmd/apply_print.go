@@ -8,6 +8,7 @@ import (
 
 	"holt/cmd/holt/access"
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/linediff"
 	"holt/cmd/holt/plural"
 	"holt/sessions/document"
 )
@@ -131,7 +132,7 @@ func diffValues(before, after string) []string {
 			*value += "\n"
 		}
 	}
-	lines := cli.DiffLines(before, after)
+	lines := linediff.Unified(before, after)
 	for i, line := range lines {
 		lines[i] = cli.Printable(line)
 	}

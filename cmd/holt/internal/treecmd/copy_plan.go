@@ -126,34 +126,7 @@ func (p *copyPlan) deletes() (ops []wire.Op) {
 }
 
 // batches splits ops into as few transactions as the server's limits allow.
-func (p *copyPlan) batches(ops []wire.Op) (all [][]wire.Op) {
-	const envelope = len(`{"ops":[]}`)
-	start, data, body := 0, 0, envelope
-	for i, op := range ops {
-		opData, opBody := dataBytes(op), len(mustMarshal(op))+len(",")
-		full := int64(i-start) == min(p.limits.TxnOps, maxCopyOps) || int64(data+opData) > p.limits.TxnBytes || int64(body+opBody) > p.limits.TxnBodyBytes
-		if full && i > start {
-			all = append(all, ops[start:i])
-			start, data, body = i, 0, envelope
-		}
-		data, body = data+opData, body+opBody
-	}
-	if start < len(ops) {
-		all = append(all, ops[start:])
-	}
-	return all
-}
-
-// dataBytes returns an upper bound of the bytes that op counts towards the data limit of a transaction.
-func dataBytes(op wire.Op) int {
-	switch {
-	case op.Data == nil:
-		return len(op.ACL)
-	case op.Encoding == wire.Base64:
-		return len(op.ACL) + base64.RawStdEncoding.DecodedLen(len(strings.TrimRight(*op.Data, "=")))
-	}
-	return len(op.ACL) + len(*op.Data)
-}
+func (p *copyPlan) batches(ops []wire.Op) [][]wire.Op { return cli.Batches(ops, *p.limits, maxCopyOps) }
 
 // withHighCounters returns the znodes whose copies need their counters advanced. A new znode counts from its number of children,
 // which is too low for a queue whose first items have been taken.

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/linediff"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
@@ -206,7 +207,7 @@ func printDiff(con *cli.Console, previous, change *wire.Change) error {
 		before, after = dataLines(previous), dataLines(change)
 		lines = append(lines, typeLines(previous, change)...)
 	}
-	return con.PrintDiff(append(lines, cli.DiffLines(before, after)...))
+	return con.PrintDiff(append(lines, linediff.Unified(before, after)...))
 }
 
 // typeLines describes the type that a change gave to the data, unless the text before and after it implies that.
@@ -244,8 +245,8 @@ func dataLines(change *wire.Change) string {
 func aclLines(change *wire.Change) string {
 	var b strings.Builder
 	if change != nil {
-		for _, e := range change.ACL {
-			fmt.Fprintf(&b, "%s:%s:%s\n", e.Scheme, e.ID, e.Perms)
+		for _, entry := range cli.FormatACL(change.ACL) {
+			fmt.Fprintln(&b, entry)
 		}
 	}
 	return b.String()

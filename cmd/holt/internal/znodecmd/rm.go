@@ -12,6 +12,7 @@ import (
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 )
 
 type Rm struct {
@@ -82,6 +83,9 @@ const (
 	pruneReportInterval = time.Second
 )
 
+// pruneLimits keeps a transaction with long paths within the size of a request that every member accepts.
+var pruneLimits = wire.Limits{TxnOps: pruneOps, TxnBodyBytes: znode.MaxTxnBytes}
+
 // pruned is the output of rm --batch --json.
 type pruned struct {
 	Zxid         uint64 `json:"zxid"` // of the last transaction
@@ -140,6 +144,8 @@ func (p *pruner) removeFirst(ctx context.Context, paths []string) (int, error) {
 		for i := range ops {
 			ops[i] = wire.Op{Op: "delete", Path: paths[i], Recursive: true}
 		}
+		ops = cli.Batches(ops, pruneLimits, pruneOps)[0]
+		n = len(ops)
 		done, err := p.c.Txn(ctx, ops)
 		switch {
 		case err == nil:
