@@ -53,6 +53,12 @@ test("texts that are too different for a diff are shown from their first differe
   assert.match(diffView(text("old"), text("new")).textContent, /Too different.*here:- old.*\+ new/)
 })
 
+test("the sample of texts that are too different marks no unchanged line", (t) => {
+  page(t, () => {})
+  const text = (word) => `${word}\nsame\n`.repeat(1500)
+  assert.match(diffView(text("old"), text("new")).textContent, /Too different.*here:- old\+ new$/)
+})
+
 test("a diff of binary data shows a difference after the first 64 KiB", async (t) => {
   page(t, () => {})
   const value = (last) => ({ data: btoa("\0".repeat(70000) + last), encoding: "base64" })

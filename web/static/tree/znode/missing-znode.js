@@ -28,7 +28,9 @@ export async function createAgain(app, path, last, bytes, { acl, parents }) {
     const op = { op: "create", path, mode, type, parents, acl, ...dataOf(bytes), ...(ttl_ms && { ttl_ms }) }
     return (await (await txn(app, [op])).json()).results[0].stat
   }
-  const url = api.url("/v1/znodes", path, { mode, ttl: ttl_ms ? `${ttl_ms}ms` : "", parents, acl: acl?.map((e) => `${e.scheme}:${e.id}:${e.perms}`).join(",") })
+  // Without quotes, an ID could be read as several entries.
+  const entries = acl?.map((e) => `${e.scheme}:${/^[\w.:/]*$/.test(e.id) ? e.id : JSON.stringify(e.id)}:${e.perms}`)
+  const url = api.url("/v1/znodes", path, { mode, ttl: ttl_ms ? `${ttl_ms}ms` : "", parents, acl: entries?.join(",") })
   return (await (await api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })).json()).stat
 }
 

@@ -113,7 +113,10 @@ export function hunksView(label, hunks) {
 /** Shows where two texts begin to differ. @param {string[]} before @param {string[]} after */
 function firstDifferenceView(before, after) {
   const at = commonPrefixLength(before, after)
-  const sides = [before, after].map((lines, i) => ({ sign: "-+"[i], lines: lines.slice(at, at + SAMPLE_LINES), at }))
+  const samples = [before, after].map((lines) => lines.slice(at, at + SAMPLE_LINES))
+  // The samples end before their first common line, which may be unchanged.
+  const [first] = diff(samples[0], samples[1]) || []
+  const sides = [first.aEnd, first.bEnd].map((end, i) => ({ sign: "-+"[i], lines: samples[i].slice(0, end), at }))
   return h("div", null,
     h("p", { class: "notice" },
       `Too different to show line by line: ${plural(before.length, "line")} before, `,
