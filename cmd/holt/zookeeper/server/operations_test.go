@@ -11,6 +11,22 @@ import (
 	"holt/sessions/service"
 )
 
+// As in ZooKeeper, the container flag counts only with createContainer or inside a multi.
+func TestContainerFlagOfAPlainCreateGivesAPersistentZnode(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(opCreate, "/create", "", openACL, znode.Container)
+		c.ok(opCreate2, "/create2", "", openACL, znode.Container)
+		c.ok(opCreateContainer, "/createContainer", "", openACL, znode.Container)
+		c.ok(multi(opMulti, create("/multi", znode.Container)))
+		for path, mode := range map[string]znode.Mode{
+			"/create": znode.Persistent, "/create2": znode.Persistent, "/createContainer": znode.Container, "/multi": znode.Container,
+		} {
+			want(t, "mode of "+path, cluster.latest(0).Tree.Get(znode.MustPath(path)).Mode(), mode)
+		}
+	})
+}
+
 // The basic requests return the expected paths, data and stats: creates in several modes, setData, the reads and listings,
 // sync, ping and delete. Closing the session deletes its ephemeral znodes.
 func TestCreateReadSetAndDelete(t *testing.T) {

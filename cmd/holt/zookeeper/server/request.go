@@ -49,6 +49,11 @@ func decodeRequest(body []byte) request {
 	d := jute.NewDecoder(body)
 	r := request{xid: d.Int(), opcode: opcode(d.Int())}
 	r.decodeBody(&d)
+	// Outside a multi, ZooKeeper creates a container only for createContainer. Some clients, such as aiozk, send the flag
+	// with another opcode and rely on the znode being kept.
+	if r.opcode.creates() && r.opcode != opCreateContainer && r.argument == int32(znode.Container) {
+		r.argument = int32(znode.Persistent)
+	}
 	r.malformed = d.Err() != nil
 	return r
 }
