@@ -46,8 +46,16 @@ func NewServer(addr string, h http.Handler, log *slog.Logger) *http.Server {
 		MaxHeaderBytes:    MaxHeaderBytes,
 		Protocols:         protocols,
 		ConnContext:       connectionContext(h),
+		ConnState:         noteEndOfResponse,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: MaxConcurrentStreams, WriteByteTimeout: StalledWriteTimeout},
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+	}
+}
+
+// noteEndOfResponse tells a connection from Listener or SecureListener that its next Write begins a response.
+func noteEndOfResponse(c net.Conn, state http.ConnState) {
+	if c, ok := c.(interface{ endResponse() }); ok && state == http.StateIdle {
+		c.endResponse()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holt/httpapi/wire"
@@ -15,7 +16,8 @@ import (
 
 // Listener wraps l so that malformed requests are also rejected with a problem. net/http responds to them in plain text
 // before any handler runs, so the connection is the only place to change that. It also makes the headers of responses
-// about znodes cheaper to send.
+// about znodes cheaper to send. The server should come from NewServer, because any other does not report where a response ends,
+// so that only the first request of a connection gets such a problem.
 func Listener(l net.Listener) net.Listener { return &http1Listener{l} }
 
 type http1Listener struct{ net.Listener }
@@ -35,6 +37,10 @@ type http1Conn struct {
 	// headerLines belongs to the response that the next Write begins. It comes from buffers and is nil at all other
 	// times. Only the goroutine that serves the connection sets it, between WriteHeader and the first byte of the body.
 	headerLines *[]byte
+	// responding is set from the first Write of a response until endResponse. Later writes may begin anywhere in a body.
+	responding atomic.Bool
+	// http2 is set if the first Write was not a status line. Only Write uses it, which the server never calls concurrently.
+	http2 bool
 
 	mu           sync.Mutex // guards readDeadline
 	readDeadline time.Time
@@ -56,20 +62,30 @@ func (c *http1Conn) readTimedOut() bool {
 // NetConn lets limits.ConnOf find the underlying connection.
 func (c *http1Conn) NetConn() net.Conn { return c.Conn }
 
+// endResponse is called when the connection has sent a whole response and awaits the next request.
+func (c *http1Conn) endResponse() { c.responding.Store(false) }
+
 // netHTTPErrorHeader follows the status line in an error response of net/http. It never does in a handler's response, which has
 // a Date header.
-var netHTTPErrorHeader = []byte("\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")
+var netHTTPErrorHeader = []byte("Content-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")
 
-// Write relies on net/http writing a status line in a single call, and likewise a whole error response.
+// Write relies on net/http writing a status line in a single call, and likewise a whole error response. It examines only the
+// start of a response, and never a body.
 func (c *http1Conn) Write(b []byte) (int, error) {
+	begun := c.responding.Swap(true)
 	if c.headerLines != nil {
 		return c.writeWithHeaderLines(b)
 	}
-	const line, longest = "HTTP/1.1 ", 1024
-	if len(b) > longest || !bytes.HasPrefix(b, []byte(line)) {
+	if begun || c.http2 {
 		return c.Conn.Write(b)
 	}
-	head, text, ok := bytes.Cut(b, netHTTPErrorHeader)
+	const line = "HTTP/1.1 "
+	if !bytes.HasPrefix(b, []byte("HTTP/1.")) {
+		c.http2 = true
+		return c.Conn.Write(b)
+	}
+	head, rest, _ := bytes.Cut(b, []byte("\r\n"))
+	text, ok := bytes.CutPrefix(rest, netHTTPErrorHeader)
 	if !ok || len(head) < len(line)+3 {
 		return c.Conn.Write(b)
 	}
