@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -134,6 +135,49 @@ func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
 	}
 	if len(all) != 3001 || fmt.Sprint(paged) != fmt.Sprint(all) {
 		t.Errorf("one page has %d changes and the small pages have %d (equal: %t), want the same 3001 changes", len(all), len(paged), fmt.Sprint(paged) == fmt.Sprint(all))
+	}
+}
+
+// A page does not visit the changes of the earlier pages, or many of the later ones. Each visit allocates, so the allocations
+// count them.
+func TestWorkForAPageOfOneZnodeDoesNotGrowWithItsHistory(t *testing.T) {
+	s := startWithHistory(t)
+	written := 0
+	allocations := func(changes int, query string) float64 {
+		for ; written < changes; written++ {
+			s.applyOps(znode.PutOp(znode.MustPath("/a"), ""))
+		}
+		return testing.AllocsPerRun(3, func() { s.do("GET /v1/history/a?limit=1&" + query).is(200) })
+	}
+	short := allocations(10, "")
+	for _, query := range []string{"", "before=5", "before=5&recursive=true"} {
+		if long := allocations(3000, query); long > short+1000 {
+			t.Errorf("with %q, a page of 3000 changes takes %.0f allocations, want about the %.0f for a page of 10", query, long, short)
+		}
+	}
+}
+
+// A page that resumes in the middle of a znode's history hides the same values as a single page does.
+func TestPagesOfOneZnodeRespectFormerPolicies(t *testing.T) {
+	s := startWithHistory(t, withSuperuser)
+	s.playHistory("/t=", "/t/a=early", "/t/a=secret")
+	s.setACL("/t/a", `{"scheme":"world","id":"anyone","perms":"cdrwa"}`, "")
+	s.setACL("/t/a", `{"scheme":"world","id":"anyone","perms":"cdrwa"}`, "")
+	s.setPolicy("/t", modelGrants{"": "cdw"})
+	s.playHistory("/t/a=outlasting", "DELETE /v1/policies/t"+basic("root"), "/t/a=current")
+	const target = "/t/a?include=data"
+	all := strings.Split(s.changes(target), ", ")
+	if strings.Contains(strings.Join(all, ""), "secret") || len(all) != 3 {
+		t.Fatalf("the history is %q, want three changes without the value that ended under the policy", all)
+	}
+	for before := 1; before <= 10; before++ {
+		want := slices.DeleteFunc(slices.Clone(all), func(change string) bool {
+			zxid, _ := strconv.Atoi(strings.Fields(change)[0])
+			return zxid >= before
+		})
+		if got := s.changes(fmt.Sprint(target, "&before=", before)); got != strings.Join(want, ", ") {
+			t.Errorf("before zxid %d, the history is %q, want %q", before, got, want)
+		}
 	}
 }
 

@@ -181,29 +181,58 @@ func (l *changeLister) visit(t znode.Timeline, hidden znode.Zxid) {
 	if !l.query.Recursive && !l.query.Deleted || !t.HadChildren() || !l.view.aclAllows(t.Last().Znode, acl.Read) {
 		return
 	}
-	for i := range t.Len() {
-		if c := t.Change(i); c.Kind == znode.Delete && !l.view.aclAllows(c.Znode, acl.Read) {
-			hidden = max(hidden, c.Zxid)
-		}
-	}
+	children := l.view.state.DeletedChildren(t.Path())
 	if l.query.Recursive {
-		for child := range l.view.state.ChildTimelines(t.Path()) {
-			l.visit(child, hidden)
-		}
-		return
+		children = l.view.state.ChildTimelines(t.Path())
 	}
-	for child := range l.view.state.DeletedChildren(t.Path()) {
-		if l.view.Require(child.Path(), acl.Read) == nil {
+	scanned := false // A znode without children may have a long history, which would be scanned for every page.
+	for child := range children {
+		if !scanned {
+			hidden = max(hidden, l.lastUnreadableDeletion(t))
+			scanned = true
+		}
+		if l.query.Recursive {
+			l.visit(child, hidden)
+		} else if l.view.Require(child.Path(), acl.Read) == nil {
 			l.addChanges(child, hidden)
 		}
 	}
 }
 
+// lastUnreadableDeletion returns the zxid that last deleted a znode of t which the caller may not read, or 0.
+func (l *changeLister) lastUnreadableDeletion(t znode.Timeline) znode.Zxid {
+	for i := t.Len() - 1; i >= 0; i-- {
+		if c := t.Change(i); c.Kind == znode.Delete && !l.view.aclAllows(c.Znode, acl.Read) {
+			return c.Zxid
+		}
+	}
+	return 0
+}
+
+// resumeAt returns the index of the newest change of t that the page may contain, and the zxid that replaced or deleted the
+// version at that index. If no policy has changed since, any later zxid serves as well.
+func (l *changeLister) resumeAt(t znode.Timeline) (start int, ended znode.Zxid) {
+	before := l.query.Before
+	if before == nil || l.query.Deleted { // Only the newest deletion counts, even if an earlier page has listed it.
+		return t.Len() - 1, l.view.Zxid
+	}
+	start = t.Search(znode.AtZxid(before.Zxid))
+	for i := start + 1; i < t.Len(); i++ {
+		if c := t.Change(i); c.Deleted || endsValue(&c) || !l.view.state.PoliciesChangedAfter(c.Zxid) {
+			return start, c.Zxid
+		}
+	}
+	return start, l.view.Zxid
+}
+
+// addChanges adds the changes of t that the page may contain, and those of one more transaction to show that others follow.
 func (l *changeLister) addChanges(t znode.Timeline, hidden znode.Zxid) {
 	// A version that was replaced within its own transaction was never visible, so the ACLs that replaced it apply too.
 	var denied *znode.Zxid
-	ended := l.view.Zxid // when the version at i was replaced or deleted
-	for i := t.Len() - 1; i >= 0; i-- {
+	var lastAdded znode.Zxid
+	transactions := 0             // how many have had a change added
+	start, ended := l.resumeAt(t) // ended is when the version at i was replaced or deleted
+	for i := start; i >= 0 && transactions <= l.query.Limit; i-- {
 		c := t.Change(i)
 		position := positionOf(&c)
 		if c.Deleted {
@@ -221,6 +250,10 @@ func (l *changeLister) addChanges(t znode.Timeline, hidden znode.Zxid) {
 		case closed, denied != nil && *denied == c.Zxid:
 		case l.query.Deleted && c.Kind != znode.Delete:
 		case l.query.Before == nil || l.query.Before.precedes(position):
+			if c.Zxid != lastAdded {
+				lastAdded = c.Zxid
+				transactions++
+			}
 			if l.found = append(l.found, c); len(l.found) > 2*max(l.query.Limit, l.kept)+truncateSlack {
 				l.truncate()
 				l.kept = len(l.found)
