@@ -12,8 +12,14 @@ import (
 	"holt/httpapi/client"
 )
 
-// rewatchInterval is the pause before a Copy opens its watch again after an error.
-const rewatchInterval = time.Second
+const (
+	// rewatchInterval is the pause before a Copy opens its watch again after an error.
+	rewatchInterval = time.Second
+	// After a listing, a Copy collects changes for quietTimePerChild times its length, and for at most maxQuietTime, before it
+	// wakes its waiters. A program that lists after every change would otherwise take quadratic time during a burst.
+	quietTimePerChild = 2 * time.Microsecond
+	maxQuietTime      = time.Second
+)
 
 // Copy is an up-to-date local copy of a subtree. It keeps its last state while the cluster is unreachable.
 //
@@ -30,6 +36,10 @@ type Copy struct {
 	changed chan struct{} // closed at the next change
 	err     error         // why the watch has failed
 	stale   error         // why the running watch may be missing changes
+	delayed *time.Timer   // closes changed when the quiet time ends; nil unless a change awaits that
+
+	listing    sync.Mutex // guards quietUntil and the order of each znode's children, while mu is held only for reading
+	quietUntil time.Time
 }
 
 // changeHandler is called after a message has changed a Copy, and reports whether to notify the waiters. An error makes the
@@ -40,8 +50,17 @@ type changeHandler func(context.Context, *Copy, *client.Message) (notify bool, e
 type tree map[string]*copiedZnode
 
 type copiedZnode struct {
+	name     string
 	data     []byte // nil while the data is unknown, which hides the znode
+	deleted  bool
 	children map[string]*copiedZnode
+	order    *childOrder // nil until the children are listed
+}
+
+// childOrder spares a listing from sorting the children that an earlier one has sorted.
+type childOrder struct {
+	sorted []*copiedZnode // by name; it may contain deleted znodes, and is replaced instead of modified
+	added  []*copiedZnode // the children that have been created since
 }
 
 // Follow reads a subtree and keeps the copy up to date until Close. It returns once the whole subtree has been read.
@@ -94,7 +113,30 @@ func (f *Copy) Get(path string) (data []byte, ok bool) {
 func (f *Copy) Children(path string) []string {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.znodes.children(path)
+	children := f.list(path)
+	names := slices.Grow([]string(nil), len(children))
+	for _, child := range children {
+		if child.isVisible() {
+			names = append(names, child.name)
+		}
+	}
+	return names
+}
+
+// list returns the sorted children of a znode, including some that are not visible, and begins a quiet time. The caller must
+// hold mu for reading.
+func (f *Copy) list(path string) []*copiedZnode {
+	n := f.znodes[path]
+	if n == nil {
+		return nil
+	}
+	f.listing.Lock()
+	defer f.listing.Unlock()
+	sorted := n.sortedChildren()
+	if end := time.Now().Add(min(time.Duration(len(sorted))*quietTimePerChild, maxQuietTime)); end.After(f.quietUntil) {
+		f.quietUntil = end
+	}
+	return sorted
 }
 
 // Zxid returns the zxid of the last change.
@@ -104,7 +146,8 @@ func (f *Copy) Zxid() uint64 {
 	return f.zxid
 }
 
-// Changed returns a channel that is closed at the next change.
+// Changed returns a channel that is closed at the next change. Just after a call of Children, that may be delayed by 1 ms per
+// 500 children, and by at most 1 s, so that a burst of changes causes few listings. The copy itself is never delayed.
 func (f *Copy) Changed() <-chan struct{} {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -128,6 +171,7 @@ func (f *Copy) Close() {
 // run watches the subtree, and starts over whenever the watch fails.
 func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptions) {
 	defer close(f.stopped)
+	defer f.endDelay()
 	for ctx.Err() == nil {
 		next := tree{}
 		for m, err := range c.Watch(ctx, want) {
@@ -184,22 +228,70 @@ func (f *Copy) change(ctx context.Context, m *client.Message, do func()) error {
 	return nil
 }
 
-// notify records why the watch has failed, or that it works, and wakes the waiters.
+// notify records why the watch has failed, or that it works, and wakes the waiters once the quiet time is over.
 func (f *Copy) notify(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.err = err
+	switch quiet := time.Until(f.quietUntil); {
+	case f.delayed != nil:
+	case quiet > 0:
+		f.delayed = time.AfterFunc(quiet, f.endDelay)
+	default:
+		f.wake()
+	}
+}
+
+// endDelay wakes the waiters if a change awaits the end of the quiet time.
+func (f *Copy) endDelay() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.delayed != nil {
+		f.delayed.Stop()
+		f.delayed = nil
+		f.wake()
+	}
+}
+
+// wake wakes the waiters. The caller must hold mu.
+func (f *Copy) wake() {
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
-// children returns the sorted names of the children whose data is known.
-func (t tree) children(path string) []string {
-	n := t[path]
-	if n == nil {
-		return nil
+func (n *copiedZnode) isVisible() bool { return !n.deleted && n.data != nil }
+
+// sortedChildren returns the children by name, possibly with deleted ones. It takes linear time if few of them are new.
+func (n *copiedZnode) sortedChildren() []*copiedZnode {
+	if n.order == nil {
+		n.order = &childOrder{added: slices.Collect(maps.Values(n.children))}
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.children)), func(name string) bool { return n.children[name].data == nil })
+	old, added := n.order.sorted, n.order.added
+	if len(added) == 0 && len(old) == len(n.children) {
+		return old
+	}
+	byName := func(a, b *copiedZnode) int { return strings.Compare(a.name, b.name) }
+	slices.SortFunc(added, byName)
+	merged := make([]*copiedZnode, 0, len(old)+len(added))
+	for _, child := range added {
+		i, _ := slices.BinarySearchFunc(old, child, byName)
+		merged = append(append(merged, old[:i]...), child)
+		old = old[i:]
+	}
+	merged = slices.DeleteFunc(append(merged, old...), func(child *copiedZnode) bool { return child.deleted })
+	*n.order = childOrder{sorted: merged}
+	return merged
+}
+
+func (n *copiedZnode) addChild(child *copiedZnode) {
+	n.children[child.name] = child
+	if n.order == nil {
+		return
+	}
+	n.order.added = append(n.order.added, child)
+	if len(n.order.added) > len(n.children) { // Without further listings, the order would keep every deleted child.
+		n.order = nil
+	}
 }
 
 // apply applies the events of one transaction. If an event has no data, the one that superseded it follows. Until then,
@@ -215,6 +307,9 @@ func (t tree) apply(events []client.Event) {
 			t.set(e.Path, e.Data)
 		case "NodeDeleted":
 			deleted[e.Path] = t[e.Path]
+			if n := t[e.Path]; n != nil {
+				n.deleted = true
+			}
 			delete(t, e.Path)
 			if parent := t[parentOf(e.Path)]; parent != nil {
 				delete(parent.children, nameOf(e.Path))
@@ -226,10 +321,10 @@ func (t tree) apply(events []client.Event) {
 func (t tree) set(path string, data []byte) {
 	n := t[path]
 	if n == nil {
-		n = &copiedZnode{children: map[string]*copiedZnode{}}
+		n = &copiedZnode{name: nameOf(path), children: map[string]*copiedZnode{}}
 		t[path] = n
 		if parent := t[parentOf(path)]; parent != nil && path != "/" {
-			parent.children[nameOf(path)] = n
+			parent.addChild(n)
 		}
 	}
 	n.data = data

@@ -182,10 +182,12 @@ func FollowMembers(ctx context.Context, c *client.Client, path string) (*Members
 func (m *Members) List() []Member {
 	m.copy.mu.RLock()
 	defer m.copy.mu.RUnlock()
-	names := m.copy.znodes.children(m.path)
-	list := make([]Member, 0, len(names))
-	for _, name := range names {
-		list = append(list, Member{name, m.copy.znodes[m.path].children[name].data})
+	children := m.copy.list(m.path)
+	list := make([]Member, 0, len(children))
+	for _, child := range children {
+		if child.isVisible() {
+			list = append(list, Member{child.name, child.data})
+		}
 	}
 	return list
 }
@@ -193,7 +195,8 @@ func (m *Members) List() []Member {
 // Err returns the reason why the list may be out of date, or nil. See Copy.Err.
 func (m *Members) Err() error { return m.copy.Err() }
 
-// Changed returns a channel that is closed when a member next joins, leaves or changes its data.
+// Changed returns a channel that is closed when a member next joins, leaves or changes its data. Just after List, that may
+// be delayed a little, as in Copy.Changed.
 func (m *Members) Changed() <-chan struct{} { return m.copy.Changed() }
 
 // Close stops following changes. The list keeps its last state.

@@ -166,6 +166,26 @@ type barrierState struct {
 	openedSize   int    // the size with which it last opened
 	participants map[string]participant
 	loading      bool // whether the initial state is still being read
+
+	// These results are kept up to date, so that a change does not have to visit every participant.
+	oldest *participant // of those with a size; nil if it must be looked up
+	tally  *tally       // of the latest call of count; nil before the first
+}
+
+// A selection describes the participants with a size that arrived between two zxids.
+type selection struct {
+	size          int
+	after, before uint64
+}
+
+func (s selection) includes(p participant) bool {
+	return (p.size == s.size || p.size == 0) && p.arrivedAt > s.after && p.arrivedAt < s.before
+}
+
+// A tally is the number of participants in a selection.
+type tally struct {
+	selection
+	n int
 }
 
 type participant struct {
@@ -186,7 +206,7 @@ func (s *barrierState) apply(m *client.Message) bool {
 	case client.Changed:
 		for _, e := range m.Events {
 			if e.Type == "NodeDeleted" {
-				delete(s.participants, e.Path)
+				s.remove(e.Path)
 			} else {
 				s.set(e.Path, e.Data, m.Zxid, m.Zxid)
 			}
@@ -203,27 +223,57 @@ func (s *barrierState) set(path string, data []byte, czxid, mzxid uint64) {
 	case strings.HasPrefix(name, participantPrefix):
 		_, suffix, _ := strings.Cut(name, sizeSeparator)
 		size, _ := strconv.Atoi(suffix)
-		s.participants[path] = participant{czxid, size}
+		s.add(path, participant{czxid, size})
+	}
+}
+
+func (s *barrierState) add(path string, p participant) {
+	s.remove(path)
+	s.participants[path] = p
+	if s.tally != nil && s.tally.includes(p) {
+		s.tally.n++
+	}
+	if s.oldest != nil && p.size != 0 && p.arrivedAt < s.oldest.arrivedAt {
+		s.oldest = &p
+	}
+}
+
+func (s *barrierState) remove(path string) {
+	p, ok := s.participants[path]
+	if !ok {
+		return
+	}
+	delete(s.participants, path)
+	if s.tally != nil && s.tally.includes(p) {
+		s.tally.n--
+	}
+	if s.oldest != nil && *s.oldest == p {
+		s.oldest = nil
 	}
 }
 
 // oldestSize returns the size given by the participant that arrived first. It is the one that all others must match.
 func (s *barrierState) oldestSize() int {
-	oldest := participant{arrivedAt: math.MaxUint64}
-	for _, p := range s.participants {
-		if p.size != 0 && p.arrivedAt < oldest.arrivedAt {
-			oldest = p
+	if s.oldest == nil {
+		s.oldest = &participant{arrivedAt: math.MaxUint64}
+		for _, p := range s.participants {
+			if p.size != 0 && p.arrivedAt < s.oldest.arrivedAt {
+				*s.oldest = p
+			}
 		}
 	}
-	return oldest.size
+	return s.oldest.size
 }
 
 // count returns the number of participants with the given size that arrived between two zxids.
-func (s *barrierState) count(size int, after, before uint64) (n int) {
-	for _, p := range s.participants {
-		if (p.size == size || p.size == 0) && p.arrivedAt > after && p.arrivedAt < before {
-			n++
+func (s *barrierState) count(size int, after, before uint64) int {
+	if wanted := (selection{size, after, before}); s.tally == nil || s.tally.selection != wanted {
+		s.tally = &tally{selection: wanted}
+		for _, p := range s.participants {
+			if wanted.includes(p) {
+				s.tally.n++
+			}
 		}
 	}
-	return n
+	return s.tally.n
 }
