@@ -89,7 +89,7 @@ func (a *API) getQueue(req *request) error {
 	}
 	after, _ := req.query.get("after")
 	req.beginCompute()
-	status, err := v.QueueStatus(queue, after, limit)
+	status, err := req.api.service.QueueStatus(v, queue, after, limit)
 	req.endCompute()
 	if err != nil {
 		return err

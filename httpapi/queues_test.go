@@ -826,3 +826,33 @@ func TestAClaimIsNotWrittenByAMemberThatCannotCatchUp(t *testing.T) {
 		s.do("PUT /v1/claims/jobs/item-0?fencing_token=9").fails(503, wire.NoLeader)
 	})
 }
+
+// agreedClock is a member that knows the cluster's time, as raftfsm.Node does.
+type agreedClock struct {
+	*apitest.Node
+	now *atomic.Int64 // in milliseconds since the Unix epoch
+}
+
+func (c agreedClock) Now() time.Time { return time.UnixMilli(c.now.Load()) }
+
+// A replayed claim and the status of a queue report the rest of a claim in the cluster's time, even if the member's clock is behind.
+func TestRestOfAClaimIsMeasuredByTheClustersClock(t *testing.T) {
+	var now atomic.Int64
+	now.Store(time.Now().Add(time.Hour).UnixMilli())
+	var node *apitest.Node
+	s := start(t, func(c *apitest.Config) {
+		node = c.Reader.(*apitest.Node)
+		c.Reader = agreedClock{node, &now}
+	})
+	node.SetTime(now.Load())
+	s.addJobs(1)
+	const request = claimJob + "\nIdempotency-Key: k"
+	s.do(request).is(200)
+	now.Add(50_000)
+	if left := read[wire.Claim](s.do(request).is(200)).ExpiresInMs; left != 10_000 {
+		t.Errorf("after 50 s of one minute, the replay promised %d ms, want 10000", left)
+	}
+	if status := s.do("GET /v1/queues/jobs?limit=1").is(200); !strings.Contains(string(status.body), `"expires_in_ms":10000`) {
+		t.Errorf("after 50 s of one minute, the status is %s, want an item that expires in 10000 ms", status.body)
+	}
+}

@@ -281,10 +281,10 @@ func expiresIn(res *znode.Result, began time.Time) int64 {
 	return max(0, length-time.Since(began).Milliseconds())
 }
 
-// remainingTTL returns the milliseconds until a znode expires by this member's clock, or 0 if it has no TTL.
-func remainingTTL(n *znode.Znode) int64 {
+// remainingTTL returns the milliseconds from now until a znode expires, or 0 if it has no TTL.
+func remainingTTL(n *znode.Znode, now time.Time) int64 {
 	due, _ := n.Due()
-	return max(0, min(n.TTL(), due-time.Now().UnixMilli()))
+	return max(0, min(n.TTL(), due-now.UnixMilli()))
 }
 
 // findClaim returns the claim that a replayed transaction created. The paths of a replay come from the new plan, so only its
@@ -302,7 +302,7 @@ func (s *Service) findClaim(ctx context.Context, c *Caller, queue znode.Path, re
 			continue
 		}
 		record.Paths = []string{n.Path().Child(claimName).String()}
-		r := &ClaimResult{Result: res, Attempt: attemptOf(n, n.Cversion(), res.Zxid), ExpiresIn: remainingTTL(claim)}
+		r := &ClaimResult{Result: res, Attempt: attemptOf(n, n.Cversion(), res.Zxid), ExpiresIn: remainingTTL(claim, s.now())}
 		if claim.Owner() != 0 {
 			lease, _ := s.Renew(ctx, c) // The claim exists even if this fails, and then no time is promised.
 			r.ExpiresIn = max(0, lease.ExpiresIn)
@@ -449,26 +449,34 @@ type QueueStatus struct {
 }
 
 // QueueStatus counts the items of a queue, and describes up to limit of those whose names follow after. A queue that does
-// not exist is empty.
+// not exist is empty. Times are measured by this member's clock; Service.QueueStatus uses the cluster's.
 func (v View) QueueStatus(queue znode.Path, after string, limit int) (*QueueStatus, error) {
+	return v.queueStatusAt(time.Now(), queue, after, limit)
+}
+
+// QueueStatus is like View.QueueStatus, but measures times by the cluster's clock, by which claims expire.
+func (s *Service) QueueStatus(v View, queue znode.Path, after string, limit int) (*QueueStatus, error) {
+	return v.queueStatusAt(s.now(), queue, after, limit)
+}
+
+func (v View) queueStatusAt(now time.Time, queue znode.Path, after string, limit int) (*QueueStatus, error) {
 	if err := v.Require(queue, acl.Read); err != nil {
 		return nil, err
 	}
 	status := &QueueStatus{Counts: map[ItemState]int64{}}
-	now := time.Now().UnixMilli()
-	uncounted := v.describeItems(queue, "", math.MaxInt, func(item ItemStatus) {
+	uncounted := v.describeItems(queue, "", math.MaxInt, now, func(item ItemStatus) {
 		status.Counts[item.State]++
 		if item.State == ItemReady {
-			status.OldestReadyAge = max(status.OldestReadyAge, now-item.Since)
+			status.OldestReadyAge = max(status.OldestReadyAge, now.UnixMilli()-item.Since)
 		}
 	})
 	status.LowerBounds = uncounted != ""
-	status.Next = v.describeItems(queue, after, limit, func(item ItemStatus) { status.Items = append(status.Items, item) })
+	status.Next = v.describeItems(queue, after, limit, now, func(item ItemStatus) { status.Items = append(status.Items, item) })
 	return status, nil
 }
 
 // describeItems visits up to limit readable items within maxStatusWork. If items remain, it returns the name before them.
-func (v View) describeItems(queue znode.Path, after string, limit int, visit func(ItemStatus)) string {
+func (v View) describeItems(queue znode.Path, after string, limit int, now time.Time, visit func(ItemStatus)) string {
 	work := 0
 	for n := range v.scanItems(queue, after) {
 		if limit == 0 || work >= maxStatusWork {
@@ -482,13 +490,13 @@ func (v View) describeItems(queue znode.Path, after string, limit int, visit fun
 		}
 		if v.Can(n, acl.Read) {
 			limit--
-			visit(v.describeItem(n))
+			visit(v.describeItem(n, now))
 		}
 	}
 	return ""
 }
 
-func (v View) describeItem(n *znode.Znode) ItemStatus {
+func (v View) describeItem(n *znode.Znode, now time.Time) ItemStatus {
 	item := ItemStatus{Path: n.Path(), ID: n.Czxid(), State: ItemReady, Since: n.Stat().Ctime}
 	if wasAttempted(n) {
 		item.Attempts = n.Version() + 1
@@ -504,7 +512,7 @@ func (v View) describeItem(n *znode.Znode) ItemStatus {
 	}
 	item.Owner = claim.Owner()
 	item.Since = claim.Stat().Ctime
-	item.ExpiresIn = remainingTTL(claim)
+	item.ExpiresIn = remainingTTL(claim, now)
 	if _, expires := claim.Due(); !expires && item.Owner == 0 { // A copy of a queue can have such claims.
 		return item
 	}
