@@ -98,7 +98,27 @@ func Enqueue(ctx context.Context, c *client.Client, path string, data []byte, ac
 // Take waits for an item and claims it for the given time. Unless Item.Done or Item.Extend is called within that time,
 // another worker can take the item, so each item is processed at least once. Take skips the items that the caller lacks a
 // permission to finish, and fails with NoAuth if the permissions of the queue rule out all of them.
+//
+// The claim has nearly all of its time when Take returns. If a late response has used up more than a tenth of it, and more
+// than 100 ms, Take first renews the claim, or takes another item if the claim has expired.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
+	for {
+		i, err := q.claim(ctx, within)
+		if err != nil {
+			return nil, err
+		}
+		switch err := i.restoreTime(ctx, within); {
+		case err == nil:
+			return i, nil
+		case !errors.Is(err, ErrTaken):
+			_ = i.Return(ctx) // Otherwise the claim expires.
+			return nil, err
+		}
+	}
+}
+
+// claim is like Take, but a late response may have used up any part of the claim's time.
+func (q *Queue) claim(ctx context.Context, within time.Duration) (*Item, error) {
 	if q.RequiredSession == "" {
 		i, err := q.takeWhenReady(ctx, q.idle.Load(), func(*nextWait) (*Item, error) { return q.requestClaim(ctx, within) })
 		if client.CodeOf(err) != client.NoRoute {
@@ -112,6 +132,7 @@ func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 		// If this were cancelled halfway, the item would be blocked until the claim expires.
 		ctx, c := context.WithoutCancel(ctx), q.session.Client()
 		var err error
+		i.claimedAt = time.Now()
 		if i.Token, err = q.createClaim(ctx, i.Path+claimSuffix, within); err != nil {
 			return err
 		}
@@ -217,9 +238,11 @@ func (q *Queue) requestClaim(ctx context.Context, ttl time.Duration) (*Item, err
 	done := make(chan error, 1)
 	how := client.ClaimOptions{TTL: ttl, Worker: cmp.Or(q.Worker, defaultWorker()), ACL: q.ACL}
 	go func() {
+		sent := time.Now()
 		claim, err := q.session.Client().ClaimItem(context.WithoutCancel(ctx), q.path, how)
 		if claim != nil {
 			item = &Item{Path: claim.Path, ID: claim.ID, UID: claim.UID, Data: claim.Data, Attempt: claim.Attempt, Token: claim.Token, queue: q}
+			item.claimedAt = sent
 		}
 		done <- ignoreCode(err, client.NoNode) // The claim expired before its response was repeated.
 	}()

@@ -28,7 +28,8 @@ type Item struct {
 	// Token is the fencing token of the claim. It is 0 after Queue.TakeOnce.
 	Token uint64
 
-	queue *Queue
+	queue     *Queue
+	claimedAt time.Time // when the claim was requested; the cluster counts its time from a later moment
 }
 
 // load copies the data and the identity of the item from its znode.
@@ -77,6 +78,51 @@ func (i *Item) Extend(ctx context.Context) error {
 		_, err = c.Txn(ctx, []wire.Op{{Op: "set", Path: i.Path + claimSuffix, Czxid: &i.Token, Data: new("")}})
 	}
 	return i.claimError(err)
+}
+
+const (
+	// A response is late if it has used up 1/lateDivisor of a claim's time, and at least minLateDelay.
+	lateDivisor  = 10
+	minLateDelay = 100 * time.Millisecond
+	// maxLateRenewals bounds the renewals of a new claim, because a cluster that is always slow can do no better.
+	maxLateRenewals = 3
+)
+
+// restoreTime renews a new claim for as long as the responses are late.
+func (i *Item) restoreTime(ctx context.Context, ttl time.Duration) error {
+	ctx, cancel := cleanup.Context(ctx) // Take also returns an item that arrives just after its context has ended.
+	defer cancel()
+	sent := i.claimedAt
+	for range maxLateRenewals {
+		if time.Since(sent) <= max(ttl/lateDivisor, minLateDelay) {
+			break
+		}
+		sent = time.Now()
+		err := i.Extend(ctx)
+		if errors.Is(err, client.NoAuth) {
+			err = i.replaceClaim(ctx, ttl)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceClaim atomically exchanges the claim for a new one, which needs no write permission but changes the token.
+func (i *Item) replaceClaim(ctx context.Context, ttl time.Duration) error {
+	ctx = context.WithoutCancel(ctx) // Without the new token, the item would be blocked until the claim expires.
+	path := i.Path + claimSuffix
+	var label []byte
+	if z, err := i.queue.session.Client().Get(ctx, path, client.Local); err == nil { // It is only for display.
+		label = z.Data
+	}
+	done, err := i.releaseWith(ctx, client.CreateOp(path, label, client.Making{Mode: client.PersistentWithTTL, TTL: ttl, ACL: i.queue.ACL}))
+	if err != nil {
+		return err
+	}
+	i.Token = done.Zxid
+	return nil
 }
 
 // Return makes the item available again at once, at its old position. For an item that failed, use ReturnAfter.

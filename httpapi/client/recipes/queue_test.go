@@ -49,6 +49,7 @@ func poll[T comparable](t *testing.T, what string, want T, get func() T) {
 // withoutQueueRoutes imitates a member that does not serve queues.
 func withoutQueueRoutes(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/v1/queues") || strings.HasPrefix(r.URL.Path, "/v1/claims") {
+		w.Header().Set("Holt-Zxid", "0")
 		w.WriteHeader(http.StatusNotFound)
 		_, _ = io.WriteString(w, `{"code":"no_route"}`)
 	}
@@ -329,5 +330,61 @@ func TestBackoffDoublesUpToItsLimit(t *testing.T) {
 		if got := (&Item{Attempt: c.attempt}).Backoff(c.initial); got != c.want {
 			t.Errorf("Backoff(%v) after attempt %d = %v, want %v", c.initial, c.attempt, got, c.want)
 		}
+	}
+}
+
+// If the response to a claim is late, Take renews the claim, with or without the write permission, or replaces one that has
+// expired. The worker then has the whole time.
+func TestTakeAfterALateResponseHasTheWholeTimeOfItsClaim(t *testing.T) {
+	const within = time.Second
+	for _, tt := range []struct {
+		name, acl, way string
+		outage         time.Duration
+		attempt        int
+	}{
+		{"renewed", "", "claim", within * 3 / 4, 1},
+		{"without the write permission", "world:anyone:cdr", "claim", within * 3 / 4, 1},
+		{"with a required session", "", "required session", within * 3 / 4, 1},
+		{"expired", "", "claim", 2 * within, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			s, c, q := queueWith(t, 1)
+			ctx := testContext(t)
+			q.ACL = tt.acl
+			if tt.way == "required session" {
+				q.RequiredSession = q.session.Owner
+			}
+			s.Node.SetTime(time.Now().UnixMilli())
+			var delayed atomic.Bool
+			s.Before(func(w http.ResponseWriter, r *http.Request) {
+				isClaim := strings.HasPrefix(r.URL.Path, "/v1/claims") || r.URL.Path == "/v1/txn"
+				if isClaim && !delayed.Swap(true) {
+					s.ServeHTTP(w, r) // The response stays in its buffer until this handler returns.
+					time.Sleep(within / 5)
+					s.Advance(tt.outage)
+				}
+			})
+			item, err := q.Take(ctx, within)
+			if err != nil || item.Attempt != tt.attempt {
+				t.Fatalf("Take() = %+v, %v, want attempt %d", item, err, tt.attempt)
+			}
+			s.Advance(within * 3 / 4)
+			other := NewQueue(session(t, c), "/jobs")
+			other.Try = true
+			if second, err := other.Take(ctx, within); !errors.Is(err, ErrEmpty) {
+				t.Errorf("within the time of the first claim, another Take() = %+v, %v, want %v", second, err, ErrEmpty)
+			}
+			must(t, item.Done(ctx))
+		})
+	}
+}
+
+func TestTakeAfterATimelyResponseWritesOnce(t *testing.T) {
+	s, _, q := queueWith(t, 1)
+	before := s.State().Zxid
+	_, err := q.Take(testContext(t), time.Hour)
+	if writes := s.State().Zxid - before; err != nil || writes != 1 {
+		t.Errorf("Take() = %v after %d writes, want an item after 1", err, writes)
 	}
 }
