@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
@@ -349,6 +351,7 @@ func (e *scriptEnv) rejectRequestsAfter(file string) {
 
 func rejectLogin(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/problem+json")
+	w.Header().Set("Holt-Zxid", "0")
 	w.WriteHeader(http.StatusUnauthorized)
 	_, _ = io.WriteString(w, `{"status":401,"code":"auth_failed","detail":"the token has expired"}`)
 }
@@ -469,5 +472,69 @@ func TestAQuotedCommandLineSuggestsAShell(t *testing.T) {
 				t.Errorf("holt %s -- %s: got status %d and %q, want 127 and advice: %t", subcommand, program, status, out, want)
 			}
 		}
+	}
+}
+
+// delayResponse makes the server hold back its response to the first request that matches, and every later request, until wait
+// has returned.
+func (e *scriptEnv) delayResponse(method, prefix string, wait func()) {
+	var delaying atomic.Bool
+	delivered := make(chan struct{})
+	e.server.Before(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == method && strings.HasPrefix(r.URL.Path, prefix) && !delaying.Swap(true):
+			defer close(delivered)
+			r.Header.Set("Forwarded", "by=test")
+			e.server.ServeHTTP(w, r) // The response stays in its buffer until this handler returns.
+			wait()
+		case delaying.Load() && r.Header.Get("Forwarded") == "":
+			<-delivered
+		}
+	})
+}
+
+// If the response that grants a lease arrives after the session has expired, the program is not started. The turn of holt once
+// is given back, and the item of a queue is neither delayed nor moved to the dead letters.
+func TestProgramIsNotStartedWithoutALease(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, tt := range []struct{ line, method, prefix, next string }{
+		{"once /x --every 1h", http.MethodPost, "/v1/txn", "holt once /x --every 1h -- echo ran"},
+		{"queue take /jobs --wait 0s --dead-letter /failed --max-attempts 1", http.MethodPut, "/v1/claims", "holt queue take /jobs --wait 0s -- echo ran"},
+		{"lock /x --wait 0s", http.MethodPost, "/v1/locks", "holt lock /x -- echo ran"},
+		{"register /x", http.MethodPost, "/v1/txn", "holt register /x -- echo ran"},
+	} {
+		t.Run(strings.Fields(tt.line)[0], func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, "")
+			e.delayResponse(tt.method, tt.prefix, func() { time.Sleep(3500 * time.Millisecond) })
+			status, out := e.run("holt " + tt.line + " --session-timeout 3s -- echo ran")
+			if status != cli.ExitNotRun || strings.Contains(out, "ran\n") {
+				t.Errorf("got status %d and %q, want 125 without a run of the program", status, out)
+			}
+			e.server.Advance(time.Minute)
+			if _, out := e.run(tt.next); out != "ran\n" {
+				t.Errorf("afterwards, %s printed %q, want its program to run", tt.next, out)
+			}
+		})
+	}
+}
+
+// If a late response leaves less of the lease than the grace period, the program starts after a renewal and is not stopped.
+func TestProgramAwaitsARenewalAfterALateResponse(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, tt := range []struct{ line, method, prefix, want string }{
+		{"once /x --every 1h", http.MethodPost, "/v1/txn", "ran\n"},
+		{"queue take /jobs", http.MethodPut, "/v1/claims", "ran 1\n"},
+	} {
+		t.Run(strings.Fields(tt.line)[0], func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, "sleep 0.3; echo ran $HOLT_ATTEMPT")
+			e.delayResponse(tt.method, tt.prefix, func() { time.Sleep(7 * time.Second) })
+			if status, out := e.run("holt " + tt.line + " --timeout 1m --session-timeout 10s -- sh program"); status != cli.ExitDone || out != tt.want {
+				t.Errorf("got status %d and %q, want 0 and %q", status, out, tt.want)
+			}
+		})
 	}
 }

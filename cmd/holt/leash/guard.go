@@ -137,9 +137,7 @@ func Guard(args []string) error {
 	g := &guardian{
 		settings:   s,
 		status:     status,
-		startedAt:  time.Now(),
 		background: newBackgroundWork(),
-		leaseEnd:   time.Now().Add(s.length),
 		warned:     map[string]bool{},
 	}
 	if err := cmp.Or(controlErr, statusErr); err != nil {
@@ -147,6 +145,11 @@ func Guard(args []string) error {
 		return nil
 	}
 	becomeGuardian()
+	messages := readLines(control)
+	if !g.awaitLease(messages) {
+		g.send("failed 125 %s", leaseTooShort)
+		return nil
+	}
 	if err := g.start(args); err != nil {
 		code := 126
 		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
@@ -155,11 +158,22 @@ func Guard(args []string) error {
 		g.send("failed %d %s", code, err)
 		return nil
 	}
+	g.startedAt = time.Now()
 	g.send("started %d", g.pid)
-	g.supervise(readLines(control), reapChildren())
+	g.supervise(messages, reapChildren())
 	g.send("ended %d", g.result.Status)
 	g.awaitWarnings()
 	return nil
+}
+
+// awaitLease reports whether the command may start: it needs no lease, or more than its grace period is left. The holder
+// may have been suspended since it last checked, so its first report decides.
+func (g *guardian) awaitLease(messages <-chan string) bool {
+	if g.length == 0 {
+		return true
+	}
+	g.handleMessage(<-messages) // A holder sends nothing else before the command has started.
+	return time.Until(g.leaseEnd) > g.grace
 }
 
 func (g *guardian) send(format string, args ...any) { fmt.Fprintf(g.status, format+"\n", args...) }

@@ -56,7 +56,8 @@ type Command struct {
 	Stdout, Stderr io.Writer
 
 	// Left returns how long the lease is certain to last, and Length is its duration just after a renewal. The command
-	// is sent SIGTERM when a third of Length is left, and SIGKILL when a tenth is left. A nil Left means no lease.
+	// is sent SIGTERM when a third of Length is left, and SIGKILL when a tenth is left. It is not started unless more than a third
+	// is left; see NotRun.LeaseTooShort. A nil Left means no lease.
 	Left   func() time.Duration
 	Length time.Duration
 	// Grace is the time between SIGTERM and SIGKILL for a command without a lease.
@@ -93,11 +94,17 @@ type Result struct {
 
 // NotRun is the error for a command that could not be started.
 type NotRun struct {
-	Status int // 125 if the guardian could not be started, 126 if the file is not executable, 127 if it was not found
+	Status int // 126 if the file is not executable, 127 if it was not found, and otherwise 125
 	Why    string
 }
 
 func (e *NotRun) Error() string { return e.Why }
+
+// leaseTooShort is the text with which the guardian refuses to start a command that it would have to stop at once.
+const leaseTooShort = "the lease was about to expire"
+
+// LeaseTooShort reports whether the command was not started because too little of its lease was left.
+func (e *NotRun) LeaseTooShort() bool { return e.Why == leaseTooShort }
 
 // Run runs a command and waits until it and all of its descendants have exited. If both KeepOrphans and
 // AwaitBackground are set, the descendants of a command that succeeds are left running instead.

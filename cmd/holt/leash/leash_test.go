@@ -4,6 +4,7 @@ package leash
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
 	"sync/atomic"
@@ -86,5 +87,17 @@ func TestBackgroundWorkIsKilledWhateverTheStateOfStderr(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestCommandIsNotStartedWithLessThanItsGracePeriod(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	left := func() time.Duration { return time.Hour / termDivisor }
+	r, err := Run(&Command{Args: []string{"true"}, Env: os.Environ(), Guardian: []string{self, Subcommand}, Left: left, Length: time.Hour})
+	if refusal, ok := errors.AsType[*NotRun](err); !ok || refusal.Status != 125 || !refusal.LeaseTooShort() {
+		t.Errorf("Run() = %+v, %v, want status 125 because the lease is too short", r, err)
 	}
 }

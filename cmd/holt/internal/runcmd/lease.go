@@ -22,8 +22,12 @@ import (
 	"holt/raftfsm/background"
 )
 
-// reconnectInterval is the pause before a failed attempt to open a session or to register is repeated.
-const reconnectInterval = 500 * time.Millisecond
+const (
+	// reconnectInterval is the pause before a failed attempt to open a session or to register is repeated.
+	reconnectInterval = 500 * time.Millisecond
+	// leaseCheckInterval is how often a lease is checked while a program waits for its renewal.
+	leaseCheckInterval = 50 * time.Millisecond
+)
 
 // runFlags are the flags of the subcommands that run a program for as long as a session lasts.
 type runFlags struct {
@@ -47,7 +51,8 @@ lock or a claim, HOLT_SYNC=required also makes their reads fail rather than retu
 
 CMD and every process that it started exit before the session can expire, even if holt is suspended or killed. They are
 sent SIGTERM when a third of the session timeout is left, and SIGKILL when a tenth is left. holt cannot stop another
-user's processes, so put sudo before holt. When CMD exits, its background work gets 5 seconds to finish.
+user's processes, so put sudo before holt. CMD is not started until more than half of the session timeout is left.
+When CMD exits, its background work gets 5 seconds to finish.
 A signal during that wait stops the work, and holt then exits with 128 plus the signal's number.
 
 The exit status is that of CMD, or 124 if CMD was stopped because the session might have expired, 125 if holt itself
@@ -73,17 +78,46 @@ type lease struct {
 // errLeaseLost means that the program had to be stopped before its lease could expire.
 var errLeaseLost = errors.New("its lease was lost or about to expire")
 
-// run is like runProgram, but also says why the lease was lost. The cause is noted while the lease runs out, because a
-// renewal may succeed again before the program has exited.
+// errLeaseTooShort means that the program would have been stopped at once.
+var errLeaseTooShort = errors.New("the command was not started, because its lease was lost or about to expire")
+
+// failure returns the reason why the lease is running out, or nil if none is known.
+func (l *lease) failure(s *client.Session) error {
+	var own error
+	if l.cause != nil {
+		own = l.cause()
+	}
+	return cmp.Or(s.Err(), own, s.RenewalErr())
+}
+
+// awaitFresh waits until more than half of the lease is left, which a late response may have used up. It gives up when the
+// lease is lost, or after one session timeout. An interrupt ends the wait without an error, and is left to runProgram.
+func (l *lease) awaitFresh(ctx context.Context, s *client.Session) error {
+	for end := time.Now().Add(s.Timeout); l.left() <= s.Timeout/2; {
+		cause := l.failure(s)
+		if cause != nil && l.left() <= 0 || time.Now().After(end) {
+			// The cause is only quoted, because its code and its advice would be taken to concern the program.
+			return notRun(fmt.Errorf("%w: %s", errLeaseTooShort, cmp.Or(cause, errLateRenewals).Error()))
+		}
+		if !background.Sleep(ctx, leaseCheckInterval) {
+			break
+		}
+	}
+	return nil
+}
+
+var errLateRenewals = errors.New("the responses to its renewals arrived too late")
+
+// run is like runProgram, but first waits for a renewal if necessary, and says why the lease was lost. The cause is noted
+// while the lease runs out, because a renewal may succeed again before the program has exited.
 func (l *lease) run(ctx context.Context, s *client.Session, args, env []string) (interrupted bool, err error) {
+	if err := l.awaitFresh(ctx, s); err != nil {
+		return false, err
+	}
 	var cause atomic.Pointer[string]
 	left := func() time.Duration {
 		remaining := l.left()
-		var own error
-		if l.cause != nil {
-			own = l.cause()
-		}
-		if err := cmp.Or(s.Err(), own, s.RenewalErr()); err != nil && remaining < s.Timeout/2 {
+		if err := l.failure(s); err != nil && remaining < s.Timeout/2 {
 			cause.Store(new(err.Error()))
 		}
 		return remaining
@@ -293,12 +327,11 @@ var errWaitTimeout = errors.New("--wait has elapsed")
 // waitElapsed reports whether the context of an acquire function has reached the end of --wait.
 func waitElapsed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errWaitTimeout) }
 
-// awaitRenewal waits until more than half of the session's timeout is left. A lease that is granted just after an outage
-// may have so little left that its program would be stopped at once.
+// awaitRenewal waits until more than half of the session's timeout is left. A subcommand that can start over with a new
+// session calls it while it acquires its lease, because awaitFresh would end the subcommand if the session is lost.
 func awaitRenewal(ctx context.Context, s *client.Session) error {
-	const interval = 50 * time.Millisecond
 	for s.Left() <= s.Timeout/2 {
-		if s.Err() != nil || !background.Sleep(ctx, interval) {
+		if s.Err() != nil || !background.Sleep(ctx, leaseCheckInterval) {
 			return cmp.Or(s.Err(), context.Cause(ctx))
 		}
 	}
@@ -367,6 +400,8 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	r, err := leash.Run(c)
 	var notStarted *leash.NotRun
 	switch {
+	case errors.As(err, &notStarted) && notStarted.LeaseTooShort():
+		err = notRun(errLeaseTooShort)
 	case errors.As(err, &notStarted):
 		err = cli.WithStatus(suggestShell(err, args[0]), notStarted.Status)
 	case err != nil:

@@ -280,10 +280,10 @@ func (cmd *Once) runLease(c *client.Client, s *client.Session, record runRecord,
 	}}
 }
 
-// neverStarted reports whether an error of runProgram proves that the program did not run: it could not be executed, or
-// an interrupt came first. A program's own exit status of 126 or 127 proves nothing.
+// neverStarted reports whether an error of runProgram proves that the program did not run: it could not be executed, it
+// had no lease, or an interrupt came first. A program's own exit status of 126 or 127 proves nothing.
 func neverStarted(runErr error) bool {
-	return errors.As(runErr, new(*leash.NotRun)) || errors.Is(runErr, context.Canceled)
+	return errors.As(runErr, new(*leash.NotRun)) || errors.Is(runErr, errLeaseTooShort) || errors.Is(runErr, context.Canceled)
 }
 
 const (

@@ -235,7 +235,9 @@ func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client
 		}
 	}
 	if err == nil {
-		err = awaitRenewal(ctx, s)
+		if err = awaitRenewal(ctx, s); err != nil {
+			giveBack(ctx, c, item)
+		}
 	}
 	if err != nil {
 		return nil, nil, cmd.explainEmpty(ctx, c, err)
@@ -246,6 +248,8 @@ func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client
 		stopRenewing()
 		if errors.Is(err, client.NoAuth) {
 			cmd.delay(context.WithoutCancel(ctx), item, err)
+		} else {
+			giveBack(ctx, c, item)
 		}
 		return nil, nil, err
 	}
@@ -256,7 +260,7 @@ func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client
 	return &lease{left: claim.left, cause: claim.cause, env: env, finish: func(ctx context.Context, runErr error) error {
 		stopRenewing()
 		renewer.Wait()
-		return cmd.settleItem(ctx, item, runErr, interrupted(ctx), con)
+		return cmd.settleItem(ctx, c, item, runErr, interrupted(ctx), con)
 	}}, item, nil
 }
 
@@ -277,7 +281,7 @@ func (cmd *takeFlags) checkRenewable(ctx context.Context, c *client.Client) erro
 
 // settleItem removes the item if the command succeeded, and otherwise returns it to the queue or moves it to the
 // dead-letter queue. If that fails, the item becomes available when its claim expires.
-func (cmd *takeFlags) settleItem(ctx context.Context, item *recipes.Item, runErr error, interrupted bool, con *cli.Console) error {
+func (cmd *takeFlags) settleItem(ctx context.Context, c *client.Client, item *recipes.Item, runErr error, interrupted bool, con *cli.Console) error {
 	ctx = context.WithoutCancel(ctx)
 	switch {
 	case runErr == nil:
@@ -292,7 +296,7 @@ func (cmd *takeFlags) settleItem(ctx context.Context, item *recipes.Item, runErr
 			return notRun(cli.WithAdvice(err, "the item may be delivered again"))
 		}
 	case interrupted, neverStarted(runErr): // Neither is the item's fault.
-		_ = item.Return(ctx)
+		giveBack(ctx, c, item)
 	case cmd.outOfAttempts(item.Attempt):
 		if err := cmd.moveToDeadLetter(ctx, item, item.Attempt, con); err != nil {
 			cmd.warn(con, err)
@@ -301,6 +305,15 @@ func (cmd *takeFlags) settleItem(ctx context.Context, item *recipes.Item, runErr
 		cmd.delay(ctx, item, runErr)
 	}
 	return runErr
+}
+
+// giveBack makes an item ready again, even if the worker's session is lost. If it cannot, the claim expires.
+func giveBack(ctx context.Context, c *client.Client, item *recipes.Item) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout())
+	defer cancel()
+	if errors.Is(item.Return(ctx), client.SessionExpired) {
+		_ = c.ReturnItem(ctx, item.Path, item.Token, 0, "")
+	}
 }
 
 // outOfAttempts reports whether an item that has failed this many times belongs in the dead-letter queue.
@@ -335,14 +348,18 @@ type itemClaim struct {
 	session *client.Session
 
 	mu         sync.Mutex // guards the fields below
-	err        error      // the result of the latest renewal
+	sent       time.Time  // when the latest renewal was sent
+	err        error      // its result
 	validUntil time.Time  // no other worker can take the item before this time
 }
 
 // keepRenewing renews the claim until ctx is done or the claim is lost.
 func (c *itemClaim) keepRenewing(ctx context.Context) {
-	for background.Sleep(ctx, c.session.Timeout/claimRenewals) {
-		if err := c.renew(ctx); errors.Is(err, recipes.ErrTaken) {
+	for {
+		c.mu.Lock()
+		due := c.sent.Add(c.session.Timeout / claimRenewals) // After a late response, the next renewal is due at once.
+		c.mu.Unlock()
+		if !background.Sleep(ctx, time.Until(due)) || errors.Is(c.renew(ctx), recipes.ErrTaken) {
 			return
 		}
 	}
@@ -354,6 +371,7 @@ func (c *itemClaim) renew(ctx context.Context) error {
 	err := c.item.Extend(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.sent = sent
 	c.err = err
 	switch {
 	case err == nil:
