@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 )
 
@@ -48,6 +49,53 @@ func TestAChildInheritsTheLogin(t *testing.T) {
 				t.Errorf("another user without a password: got %v, want a usage error", err)
 			}
 		})
+	}
+}
+
+// For every combination of the variables of a login, client.NewFromEnv sends the same credentials as the command line, or both
+// reject the combination.
+func TestTheLibraryChoosesTheSameLogin(t *testing.T) {
+	s := clienttest.New()
+	defer s.Close()
+	t.Chdir(t.TempDir())
+	for name, secret := range map[string]string{"password": "from a file", "token": "holt_" + strings.Repeat("aa", 24)} {
+		if err := os.WriteFile(name, []byte(secret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("HOLT_ENDPOINTS", " "+s.URL+",")
+	variables := [][2]string{
+		{"HOLT_USER", "bob"}, {"HOLT_PASSWORD_FILE", "password"}, {passwordVariable, "inherited"},
+		{"HOLT_TOKEN_FILE", "token"}, {tokenVariable, "holt_" + strings.Repeat("bb", 24)},
+	}
+	loginOf := func(connect func()) string {
+		before := len(s.Requests())
+		connect()
+		if requests := s.Requests(); len(requests) > before {
+			return "Authorization: " + requests[before].Header.Get("Authorization")
+		}
+		return "no request"
+	}
+	for combination := range 1 << len(variables) {
+		for i, v := range variables {
+			t.Setenv(v[0], strings.Repeat(v[1], combination>>i&1))
+		}
+		for _, user := range []string{"", "ann", "bob"} {
+			var args []string
+			if user != "" {
+				args = []string{"--user", user}
+			}
+			want := loginOf(func() { _ = connectAsChild(t, args...) })
+			got := loginOf(func() {
+				if c, err := client.NewFromEnv(client.Config{User: user}); err == nil {
+					defer c.Close()
+					_, _ = c.Cluster(t.Context())
+				}
+			})
+			if got != want {
+				t.Errorf("with the variables %05b and the user %q, the library sent %q, want %q", combination, user, got, want)
+			}
+		}
 	}
 }
 
