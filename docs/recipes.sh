@@ -43,7 +43,7 @@ request() {
 			fi
 			;;
 		*)
-			error=$(field .code 2>/dev/null) || error=''
+			error=$(holt_error_code)
 			if [ "$holt_in_doubt" = yes ] && ! holt_error_is_authoritative; then
 				error=outcome_unknown
 			fi
@@ -257,10 +257,16 @@ holt_claim_item() {
 	[ "$(field .ready)" = 1 ] || return 1
 
 	claim_seconds=${claim_seconds:-60}
+	holt_claimed_at=$(date +%s)
 	request "${H-}/claims$holt_path?ttl=${claim_seconds}s" --data-raw "$(uname -n):$$" || return 1
 	[ "$code" = 200 ] || return 1 # Another worker has claimed the item first.
 	holt_name=$(field '.path | split("/") | last | @uri')
 	claim="$holt_path/$holt_name?fencing_token=$(field .fencing_token)"
+
+	# A late response has used up a part of the claim, or all of it. The subshell keeps the item in
+	# body. A worker without the write permission can never renew its claim.
+	[ $(($(date +%s) - holt_claimed_at)) -le $((claim_seconds / 10 + 1)) ] ||
+		(holt_allow no_auth request "${H-}/claims$claim" -X PUT)
 }
 
 # holt_keep_claim renews the claim until it is lost or the script has exited.
@@ -364,9 +370,10 @@ holt_open_stream() {
 		--connect-timeout 5 --speed-time 30 "$@" || return 1
 
 	holt_read_stream_headers
+	holt_reject_foreign_success
 	if [ "$code" != 200 ]; then
-		body=$(cat <&9)
-		error=$(field .code 2>/dev/null) || error=''
+		[ "$code" = 000 ] || body=$(cat <&9)
+		error=$(holt_error_code)
 		holt_explain
 		holt_close_stream
 		holt_next_member
@@ -396,16 +403,20 @@ holt_start_curl() {
 	rm -r "$holt_directory"
 }
 
-# holt_read_stream_headers reads up to the first empty line, and sets code and holt_lineage.
+# holt_read_stream_headers reads up to the first empty line, and sets code, holt_zxid and
+# holt_lineage.
 # shellcheck disable=SC2034 # The script reads holt_lineage.
 holt_read_stream_headers() {
 	code=000
+	body=''
+	holt_zxid=''
 	holt_lineage=''
 	holt_separators=$(printf ' \r')
 	# In the sh of macOS, read may unset a variable for which the line has no text.
 	while IFS=$holt_separators read -r holt_name holt_value holt_rest <&9; do
 		case ${holt_name-} in
 		HTTP/*) code=${holt_value-} ;;
+		[Hh]olt-[Zz]xid:) holt_zxid=${holt_value-} ;;
 		[Hh]olt-[Ll]ineage:) holt_lineage=${holt_value-} ;;
 		'') break ;;
 		esac
@@ -439,8 +450,9 @@ holt_close_stream() {
 
 # --- The internals of request: attempts ---
 
-# holt_attempt [ROUTE] CURL_ARGUMENT... sends a request once. Without a complete response, code is
-# 000. It fails only if the request cannot be sent at all, so that a retry is useless.
+# holt_attempt [ROUTE] CURL_ARGUMENT... sends a request once. Without a complete response, or after
+# a success that no member has sent, code is 000. It fails only if the request cannot be sent at all,
+# so that a retry is useless.
 holt_attempt() {
 	code=000
 	etag=''
@@ -510,6 +522,34 @@ holt_wait_seconds() (
 
 # --- The internals of request: errors ---
 
+# holt_reject_foreign_success discards a success that lacks a member's Holt-Zxid. It comes from a
+# proxy or another service, so it confirms nothing.
+holt_reject_foreign_success() {
+	case $holt_zxid in
+	'' | *[!0-9]*) holt_zxid='' ;;
+	*) return 0 ;;
+	esac
+	case $code in
+	2?? | 304)
+		echo "holt: status $code without the header Holt-Zxid is not a member's response" >&2
+		code=000
+		etag=''
+		body=''
+		;;
+	esac
+}
+
+# holt_error_code prints the code of a member's problem, and nothing for any other response. A
+# member omits Holt-Zxid only if it refuses a request before the API sees it.
+holt_error_code() (
+	problem=$(field .code 2>/dev/null) || return 0
+	case ${holt_zxid-}:$problem in
+	[0-9]* | :bad_arguments | :too_large | :not_implemented | :wrong_host | :no_leader)
+		printf %s "$problem"
+		;;
+	esac
+)
+
 # holt_may_write ARGUMENT... reports whether a request has any option but -H, and so may be a write.
 holt_may_write() {
 	for holt_argument; do
@@ -526,7 +566,7 @@ holt_may_be_applied() {
 	case $holt_curl_status in
 	5 | 6 | 7 | 35 | 60) return 1 ;; # curl could not resolve a name, connect, or set up TLS.
 	esac
-	case $(field .code 2>/dev/null) in
+	case $(holt_error_code) in
 	throttled | no_leader | behind | shutting_down) return 1 ;;
 	*) return 0 ;;
 	esac
@@ -555,7 +595,7 @@ holt_error_is_expected() {
 
 # holt_explain prints holt's explanation of the last response.
 holt_explain() (
-	[ "$code" != 000 ] || return 0 # curl has already printed why there is no response.
+	[ "$code" != 000 ] || return 0 # The reason has already been printed.
 	detail=$(field '.detail // empty' 2>/dev/null) || detail=''
 	printf 'holt: %s (status %s)\n' "${detail:-unexpected response}" "$code" >&2
 )
@@ -630,6 +670,7 @@ holt_exchange() {
 	reply=${reply%'|'*}
 	holt_bytes=${reply##*'|'}
 	body=${reply%'|'*'|'*}
+	holt_reject_foreign_success
 }
 
 # holt_print_response CURL CURL_ARGUMENT... prints BODY|LOOKUP_TIME|SIZE|STATUS|ETAG|ZXID.

@@ -23,6 +23,13 @@ func TestHealthFindsItsMemberAndReportsItsStatus(t *testing.T) {
 	sick := apitest.Faults{NoLeader: true, Checks: []httpapi.Check{{Name: "process", OK: true, Live: true}, {Name: "leader", Detail: "there is none"}}}
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
+	respondWith := func(body string) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(body)) }))
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	gateway := respondWith(`{"ok":true}`)
+	waitingPod := respondWith(`{"ok":true,"checks":[]}`)
 	none := "http://" + processtest.RefusingAddr(t)
 	for _, c := range []struct {
 		env, endpoints, args string
@@ -37,6 +44,8 @@ func TestHealthFindsItsMemberAndReportsItsStatus(t *testing.T) {
 		{":" + port, none, "health --live", sick, 0, "ok"},
 		{addr, none, "health", sick, 1, "holt health: status 503: failing: leader (there is none)"},
 		{addr, none, "health " + other.URL, apitest.Faults{}, 1, "status 404: the response did not come from holt"},
+		{addr, none, "health " + gateway, apitest.Faults{}, 1, "status 200: the response did not come from holt"},
+		{addr, none, "health --live " + waitingPod, apitest.Faults{}, 0, "ok"},
 		{addr, none, "health " + none, apitest.Faults{}, 1, "connection refused"},
 		{"", addr, "health", apitest.Faults{}, 0, "ok"},
 		{"", none + "," + s.URL + "/", "health", apitest.Faults{}, 0, "ok"},

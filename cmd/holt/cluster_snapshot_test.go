@@ -161,11 +161,15 @@ func TestATruncatedOrInvalidDownloadLeavesNoBackupFile(t *testing.T) {
 		respond http.HandlerFunc
 	}{
 		"truncated": {cli.ExitUnreachable, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
 			_, _ = w.Write([]byte("holtstate"))
 			_ = http.NewResponseController(w).Flush()
 			panic(http.ErrAbortHandler)
 		}},
-		"invalid": {cli.ExitFailed, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("holtstate, but not one")) }},
+		"invalid": {cli.ExitFailed, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
+			_, _ = w.Write([]byte("holtstate, but not one"))
+		}},
 	} {
 		s.Before(c.respond)
 		_, stderr := mustExit(t, c.exit, "", "snapshot", "save", file, "--endpoints", s.URL)

@@ -359,6 +359,7 @@ func TestLsReadsAllPages(t *testing.T) {
 func TestErrorsAreOneLineOfText(t *testing.T) {
 	s := serve(t)
 	s.Before(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Holt-Zxid", "0")
 		w.WriteHeader(http.StatusConflict)
 		json.NewEncoder(w).Encode(wire.Problem{Code: wire.NotEmpty, Detail: "two\nlines \x1b[31mred\u009b", Path: "/\x07"})
 	})

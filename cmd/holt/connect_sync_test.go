@@ -59,6 +59,7 @@ func TestDemoteFailsWithoutSendingAChangeIfThereIsNoLeader(t *testing.T) {
 		case "/v1/sync":
 			refuseForAMinute(w)
 		case "/v1/cluster":
+			w.Header().Set("Holt-Zxid", "0")
 			_, _ = io.WriteString(w, `{"leader":"","members":[{"id":"removed","raft_addr":"127.0.0.1:1"}]}`)
 		default:
 			t.Errorf("the command sent %s %s, want no change", r.Method, r.URL.Path)

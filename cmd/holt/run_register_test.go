@@ -83,6 +83,7 @@ func (e *scriptEnv) rejectNextKeepalive() *atomic.Pointer[string] {
 		id, isKeepalive := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/v1/sessions/"), "/keepalive")
 		if isKeepalive && lost.CompareAndSwap(nil, &id) {
 			w.Header().Set("Content-Type", "application/problem+json")
+			w.Header().Set("Holt-Zxid", "0")
 			w.WriteHeader(http.StatusGone)
 			_, _ = io.WriteString(w, `{"status":410,"code":"session_expired"}`)
 		}

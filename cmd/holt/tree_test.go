@@ -189,12 +189,14 @@ func TestAnExportThatIsCutOff(t *testing.T) {
 	s := serveAllModes(t)
 	for name, handler := range map[string]http.HandlerFunc{
 		"in the middle of a line": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
 			w.Header().Set("Trailer", "Holt-Znodes")
 			io.WriteString(w, `{"path":"/app","mode":"persistent","data":""}`+"\n"+`{"path":"/app/x"`)
 			http.NewResponseController(w).Flush()
 			panic(http.ErrAbortHandler)
 		},
 		"with fewer lines than the trailer announces": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
 			w.Header().Set("Trailer", "Holt-Znodes")
 			io.WriteString(w, `{"path":"/app","mode":"persistent","data":""}`+"\n")
 			w.Header().Set("Holt-Znodes", "2")

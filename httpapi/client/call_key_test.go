@@ -427,7 +427,7 @@ func respondOnceThenClose(ln net.Listener) error {
 	if err := ln.Close(); err != nil {
 		return err
 	}
-	if _, err := io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 23\r\n\r\n{\"path\":\"/a\",\"stat\":{}}"); err != nil {
+	if _, err := io.WriteString(conn, "HTTP/1.1 200 OK\r\nHolt-Zxid: 1\r\nContent-Length: 23\r\n\r\n{\"path\":\"/a\",\"stat\":{}}"); err != nil {
 		return err
 	}
 	_, err = http.ReadRequest(in)

@@ -56,7 +56,7 @@ func (c *Client) attemptPoll(ctx context.Context, q *call, endpoint string) (*re
 		err.outlastProxy()
 	}
 	switch {
-	case err == nil, isDial(err.Cause):
+	case err == nil, isDial(err.Cause), err.foreign:
 	case !c.credentials.mayRotate(err):
 		q.poll.started = q.poll.started || err.Code() != Throttled
 	case c.pollEstablished(q):

@@ -17,9 +17,13 @@ import (
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.ClearSettings()
+	goleak.VerifyTestMain(m)
+}
 
 // serve starts a server and a client of it.
 func serve(t *testing.T) (*clienttest.Server, *client.Client) {
@@ -265,10 +269,12 @@ func TestForeignOrOversizedResponsesAreUnexpected(t *testing.T) {
 		"a redirect":  func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/elsewhere", http.StatusFound) },
 		"a plain 404": func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) },
 		"oversized Content-Length": func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
 			w.Header().Set("Content-Length", "99999999999")
 			w.WriteHeader(http.StatusOK)
 		},
 		"oversized chunked body": func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
 			chunk := make([]byte, 1<<20)
 			for range client.MaxDataAnswer>>20 + 1 {
 				w.Write(chunk)

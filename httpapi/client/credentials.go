@@ -273,7 +273,7 @@ func (t *loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests: // Failed logins are rate-limited.
 		t.credentials.reload(res.StatusCode)
 	default:
-		if !t.credentials.accepted.Load() {
+		if !t.credentials.accepted.Load() && !isForeignSuccess(res) {
 			t.credentials.accepted.Store(true)
 		}
 	}

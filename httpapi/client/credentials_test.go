@@ -132,6 +132,7 @@ func TestClientReconnectsWithTheRenewedCertificateWhenTheOldOneIsRejected(t *tes
 	renewed := r.issue("bob")
 	r.backend.Before(func(w http.ResponseWriter, req *http.Request) {
 		if !req.TLS.PeerCertificates[0].Equal(renewed) {
+			w.Header().Set("Holt-Zxid", "0")
 			w.WriteHeader(http.StatusUnauthorized)
 			io.WriteString(w, `{"code":"auth_failed"}`)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -83,7 +84,7 @@ type Error struct {
 	Replayed bool   // whether this is the stored result of an earlier request with the same key
 	Restored bool   // for SessionExpired with the reason "killed": whether a restore, and not an operator, ended the session
 	// Intermediary names the proxy that responded in place of a member or altered the response, according to its Server
-	// or Via header. It is empty otherwise. A retry will fail in the same way unless the status is 500 or higher.
+	// or Via header. It is empty otherwise. If the status is from 300 to 499, a retry will fail in the same way.
 	Intermediary string
 
 	retryElsewhere bool          // whether the request may be sent to another member
@@ -91,6 +92,7 @@ type Error struct {
 	retryAfter     time.Duration // the pause that the server requested, if any
 	refusedEarly   bool          // whether the member stopped waiting for a leader because of the announced timeout
 	afterUnknown   bool          // whether an earlier attempt may have been applied
+	foreign        bool          // whether another server has reported a success in place of a member
 }
 
 // Code returns the error code.
@@ -203,6 +205,46 @@ var headCodes = map[int]wire.Code{
 	http.StatusNotImplemented: wire.NotImplemented, http.StatusServiceUnavailable: wire.NoLeader,
 }
 
+// sentByMember reports whether a response has the zxid with which a member marks it.
+func sentByMember(h http.Header) bool {
+	_, err := strconv.ParseUint(h.Get(zxidHeader), 10, 64)
+	return err == nil
+}
+
+// isForeignSuccess reports whether a proxy or another service has sent a success or "not modified". That confirms nothing.
+func isForeignSuccess(res *http.Response) bool {
+	return (res.StatusCode/100 == 2 || res.StatusCode == http.StatusNotModified) && !sentByMember(res.Header)
+}
+
+// foreignSuccessError returns the error for a response that isForeignSuccess has recognized. The call continues as if there
+// had been no response, because a gateway may have forwarded the request, and another endpoint may lead to a member. A
+// client that has seen no zxid tries each endpoint only once, so that a wrong address is reported promptly.
+func (c *shared) foreignSuccessError(q *call, endpoint string, res *http.Response) *Error {
+	e := invalidResponseError(q, endpoint, res.Header, nil)
+	e.Problem.Detail += fmt.Sprintf(": status %d without the header %s is not a member's response", res.StatusCode, zxidHeader)
+	e.foreign = true
+	e.retryElsewhere = q.repeatable()
+	e.retryLater = q.repeatable() && c.Zxid() > 0
+	return e
+}
+
+// foreignStreak counts the consecutive connections of a stream or a pipeline that have ended with a foreign success.
+type foreignStreak int
+
+// exhausts adds a failed connection, and reports whether every endpoint has turned out to be a wrong address.
+func (n *foreignStreak) exhausts(endpoints *endpointRing, err *Error) bool {
+	if !err.foreign {
+		*n = 0
+		return false
+	}
+	*n++
+	return !err.retryLater && int(*n) >= len(endpoints.list())
+}
+
+// earlyCodes are the codes with which a member refuses a request before the API sees it, and therefore without a zxid. Any
+// other code in such a response belongs to another service, even if holt has a code of that name.
+var earlyCodes = []Code{BadArguments, TooLarge, NotImplemented, WrongHost, NoLeader}
+
 // responseError converts an unsuccessful response to an error and decides whether the call may be retried.
 func responseError(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Replayed: res.Header.Get(replayedHeader) == "true"}
@@ -212,10 +254,11 @@ func responseError(q *call, endpoint string, res *http.Response, body []byte) *E
 		e.Problem.Zxid, _ = strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64)
 		return e
 	}
-	if json.Unmarshal(body, &e.Problem) != nil || e.Problem.Code == "" {
+	isProblem := json.Unmarshal(body, &e.Problem) == nil && e.Problem.Code != ""
+	if !isProblem || !sentByMember(res.Header) && !slices.Contains(earlyCodes, e.Code()) {
 		e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: http.StatusText(res.StatusCode),
 			Detail: fmt.Sprintf("status %d without a holt error in the body", res.StatusCode)}
-		if res.Header.Get(zxidHeader) == "" {
+		if !sentByMember(res.Header) {
 			e.blameIntermediary(endpoint, res)
 		}
 		if code, ok := headCodes[res.StatusCode]; ok && q.method == http.MethodHead && e.Intermediary == "" {
@@ -344,7 +387,7 @@ func invalidResponseError(q *call, endpoint string, h http.Header, cause error) 
 	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause, Key: q.publicKey()}
 	e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: "Unexpected response", Path: q.path,
 		Detail: strings.TrimSuffix("invalid response from "+endpoint, " from ")}
-	if h != nil && h.Get(zxidHeader) == "" { // Every response from a member has this header.
+	if h != nil && !sentByMember(h) {
 		e.Intermediary = intermediary(h)
 		e.Problem.Detail = e.Intermediary + " responded instead of holt at " + endpoint
 	}

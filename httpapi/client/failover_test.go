@@ -262,6 +262,7 @@ func TestFailoverWorksOverRealSockets(t *testing.T) {
 	}
 
 	up.Before(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Holt-Zxid", "0")
 		w.Header().Set("Content-Length", "100")
 		w.Write([]byte("half a snap"))
 	})

@@ -66,12 +66,12 @@ type hang struct{}
 
 // streamOf returns an event stream that plays its parts and then ends. A part is a string, a pause, an error or hang.
 func streamOf(r *http.Request, parts ...any) (*http.Response, error) {
-	return &http.Response{StatusCode: 200, Header: http.Header{"Content-Type": {"text/event-stream"}}, Request: r,
+	return &http.Response{StatusCode: 200, Header: http.Header{"Content-Type": {"text/event-stream"}, "Holt-Zxid": {"0"}}, Request: r,
 		Body: io.NopCloser(&feed{ctx: r.Context(), parts: parts})}, nil
 }
 
 func problemOf(r *http.Request, status int, code wire.Code, reason string) (*http.Response, error) {
-	return &http.Response{StatusCode: status, Header: http.Header{}, Request: r,
+	return &http.Response{StatusCode: status, Header: http.Header{"Holt-Zxid": {"0"}}, Request: r,
 		Body: io.NopCloser(strings.NewReader(fmt.Sprintf(`{"status":%d,"code":%q,"reason":%q}`, status, code, reason)))}, nil
 }
 

@@ -251,6 +251,7 @@ func (p *Pipeline) run() {
 	defer p.cancel()
 	var wait time.Duration
 	var cause *Error // why there has been no progress
+	var foreign foreignStreak
 	for round := 0; ; round++ {
 		if !p.awaitLine() {
 			return
@@ -266,6 +267,10 @@ func (p *Pipeline) run() {
 		}
 		var failed *Error
 		if errors.As(err, &failed) {
+			if foreign.exhausts(&p.c.endpoints, failed) {
+				p.fail(failed)
+				return
+			}
 			wait = failed.retryAfter
 			if failed.retryElsewhere && p.ctx.Err() == nil {
 				cause = bestCause(cause, failed)

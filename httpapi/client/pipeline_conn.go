@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -131,6 +130,12 @@ func (p *Pipeline) roundTrip(ctx context.Context, endpoint string, body io.Reade
 	}
 	defer res.Body.Close()
 	close(heard)
+	if isForeignSuccess(res) {
+		failed := c.foreignSuccessError(p.q, endpoint, res)
+		failed.retryElsewhere = true // Lines with keys can be resent to any member.
+		failed.retryLater = c.Zxid() > 0
+		return failed
+	}
 	c.heardFrom(endpoint)
 	if res.StatusCode != http.StatusOK {
 		problem, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
@@ -153,9 +158,6 @@ func (p *Pipeline) roundTrip(ctx context.Context, endpoint string, body io.Reade
 			failed.retryElsewhere = failed.retryElsewhere || res.StatusCode >= http.StatusInternalServerError
 		}
 		return failed
-	}
-	if res.Header.Get(zxidHeader) == "" && strings.HasPrefix(res.Header.Get("Content-Type"), "text/html") {
-		return invalidResponseError(p.q, endpoint, res.Header, nil)
 	}
 	return p.receive(endpoint, res.Body)
 }

@@ -23,6 +23,7 @@ func script(t *testing.T, timeout time.Duration, conns ...func(w http.ResponseWr
 	}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).EnableFullDuplex()
+		w.Header().Set("Holt-Zxid", "0")
 		w.WriteHeader(http.StatusOK)
 		_ = http.NewResponseController(w).Flush()
 		f := conns[len(conns)-1]

@@ -71,6 +71,7 @@ func (s *stream) run(ctx context.Context) {
 	lastHeard, warned := began, false
 	var cause *Error               // why no connection has delivered a message since lastHeard
 	resolving := map[string]bool{} // the endpoints whose latest connection has left its lookup running
+	var foreign foreignStreak
 	for {
 		if failed%len(s.endpoints.list()) == 0 && s.needsSync(s.q) {
 			if err := s.syncFirst(ctx, s.q); err != nil {
@@ -101,7 +102,7 @@ func (s *stream) run(ctx context.Context) {
 			return
 		case errors.Is(err, errStateMissing):
 			continue
-		case !err.retryElsewhere:
+		case !err.retryElsewhere, !s.opened && foreign.exhausts(&s.endpoints, err):
 			s.yield(Message{}, err)
 			return
 		case !s.opened && s.openTimedOut(err, time.Since(began), len(resolving) > 0):

@@ -112,6 +112,9 @@ func (s *stream) newSSEClient(endpoint string, abort context.CancelCauseFunc) *s
 		}
 		kind, _, _ := mime.ParseMediaType(res.Header.Get("Content-Type"))
 		switch {
+		case isForeignSuccess(res):
+			res.Body.Close()
+			return s.foreignSuccessError(s.q, endpoint, res)
 		case res.StatusCode != http.StatusOK:
 			body, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
 			res.Body.Close()

@@ -27,6 +27,7 @@ func TestLoadOutcomeStaysUnknownAfterRejectedRetries(t *testing.T) {
 			if attempts++; attempts == 1 {
 				return io.ErrUnexpectedEOF // The response is lost.
 			}
+			w.Header().Set("Holt-Zxid", "0")
 			w.WriteHeader(http.StatusTooManyRequests)
 			_, _ = io.WriteString(w, `{"code":"throttled","status":429}`)
 			return nil
@@ -65,6 +66,7 @@ func TestPartialLoadIsReportedAfterTheMemberHasGone(t *testing.T) {
 			}
 			if r.Method == http.MethodPut {
 				gone = true
+				w.Header().Set("Holt-Zxid", "0")
 				w.WriteHeader(http.StatusServiceUnavailable)
 				_, _ = io.WriteString(w, `{"code":"shutting_down","loaded":{"lines":2}}`)
 			}
@@ -86,6 +88,7 @@ func TestLoadTreeWorksThroughAProxyThatDoesNotForwardHealthChecks(t *testing.T) 
 			proxy := scriptedProxy(func(w http.ResponseWriter, r *http.Request) error {
 				switch {
 				case r.URL.Path != "/readyz":
+					w.Header().Set("Holt-Zxid", "1")
 					_, _ = io.WriteString(w, `{"lines":3}`)
 				case status == hangUp:
 					return io.EOF

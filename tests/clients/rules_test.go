@@ -28,7 +28,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Know all members":                          {"writeMovesOnWithItsKey"},
 		"Limit every attempt":                       random,
 		"Never read backwards":                      {"TestWaitersLeaveAMemberThatIsCutOff"},
-		"Trust only members":                        {"redirectIsNotFollowed", "TestForeignOrOversizedResponsesAreUnexpected", "test_only_a_member_can", "only a member can"},
+		"Trust only members":                        {"redirectIsNotFollowed", "TestOnlyAMembersResponseCounts", "TestForeignOrOversizedResponsesAreUnexpected", "test_only_a_member_can", "only a member can"},
 		"Escape each name of a path":                {"TestPathsArriveAsWritten", "test_data_and_names", "data and names"},
 		"Expect additions":                          {"additionsAreTolerated"},
 		"Expect several members behind one address": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},

@@ -126,6 +126,7 @@ func TestTheResizeHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 				return
 			}
 			w.Header().Set("Content-Type", "application/problem+json")
+			w.Header().Set("Holt-Zxid", "0")
 			w.WriteHeader(http.StatusUnauthorized)
 			fmt.Fprint(w, `{"status":401,"code":"auth_failed","detail":"wrong password"}`)
 		}))

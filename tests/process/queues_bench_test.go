@@ -47,7 +47,8 @@ type queueTransport struct {
 
 func (t *queueTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.refuse && (strings.HasPrefix(r.URL.Path, "/v1/claims") || strings.HasPrefix(r.URL.Path, "/v1/queues")) {
-		return &http.Response{Request: r, ContentLength: -1, StatusCode: http.StatusNotFound, Body: io.NopCloser(strings.NewReader(`{"code":"no_route"}`))}, nil
+		return &http.Response{Request: r, ContentLength: -1, StatusCode: http.StatusNotFound, Header: http.Header{"Holt-Zxid": {"0"}},
+			Body: io.NopCloser(strings.NewReader(`{"code":"no_route"}`))}, nil
 	}
 	t.requests.Add(1)
 	return t.Transport.RoundTrip(r)

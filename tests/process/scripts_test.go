@@ -291,6 +291,9 @@ func TestShellRequestReportsAnUnknownOutcomeOnlyIfAWriteMayHaveApplied(t *testin
 			if status == 0 {
 				panic(http.ErrAbortHandler)
 			}
+			if body != "from a proxy" {
+				w.Header().Set("Holt-Zxid", "0")
+			}
 			http.Error(w, body, status)
 		}))
 		t.Cleanup(server.Close)

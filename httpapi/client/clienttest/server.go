@@ -50,7 +50,8 @@ func (s *Server) Close() {
 }
 
 // Before installs a handler that sees each request first. If it writes nothing, the server responds as usual. It may
-// panic with http.ErrAbortHandler to break the connection. A nil f removes the handler.
+// panic with http.ErrAbortHandler to break the connection. Its own response counts as a proxy's, unless it sets the header
+// Holt-Zxid, for example to 0. A nil f removes the handler.
 func (s *Server) Before(f http.HandlerFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -95,6 +95,12 @@ func checkHealth(ctx context.Context, target string, secure *tls.Config, within 
 		}
 		return fmt.Errorf("status %d: %s", res.StatusCode, p.Detail)
 	}
+	// A pod that has yet to join a cluster has no zxid, so only its body identifies it.
+	var health wire.Health
+	hasReport := json.Unmarshal(body, &health) == nil && health.OK && health.Checks != nil
+	if res.Header.Get("Holt-Zxid") == "" && !hasReport {
+		return fmt.Errorf("status %d: the response did not come from holt", res.StatusCode)
+	}
 	return nil
 }
 
