@@ -5,11 +5,15 @@
             print_page(lock.token)
 
 Calls block, are safe to use from several threads, and fail over between the endpoints. Times are in seconds.
+AsyncClient has the same calls for asyncio.
 """
 
 import importlib
 from typing import TYPE_CHECKING
 
+from ._async_client import AsyncClient, AsyncSession
+from ._async_handles import AsyncJob, AsyncLive, AsyncLock, AsyncRegistration, AsyncWatch
+from ._async_znodes import AsyncTransaction
 from ._client import Client
 from ._errors import (
     AuthFailed,
@@ -38,6 +42,14 @@ from ._watch import Event, Watch
 from ._znodes import Document, DocumentWritten, Result, Stat, Transaction, Znode
 
 __all__ = [
+    "AsyncClient",
+    "AsyncJob",
+    "AsyncLive",
+    "AsyncLock",
+    "AsyncRegistration",
+    "AsyncSession",
+    "AsyncTransaction",
+    "AsyncWatch",
     "AuthFailed",
     "BadArguments",
     "BadVersion",

@@ -13,6 +13,7 @@ from typing import Any, Literal, TypeVar, overload
 from ._closer import Closer
 from ._cluster import Cluster
 from ._credentials import Credentials
+from ._environment import connection_settings
 from ._errors import Closed, HoltError, SessionExpired, Unavailable
 from ._http import Endpoint
 from ._lease import Lease
@@ -20,7 +21,7 @@ from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, 
 from ._live import Leader, Live, group_members, leaders, parsed_documents, parsed_values
 from ._lock import Lock, hold_async
 from ._mirror import Hub
-from ._queue import Enqueued, Job, Rules, Worker, queue_path, work_async
+from ._queue import Enqueued, Job, Rules, Worker, enqueue, work_async
 from ._registration import Registration
 from ._session import Session
 from ._wait import Wait, wait_async, wait_for_znode
@@ -28,6 +29,7 @@ from ._watch import Watch
 from ._znodes import Data, Slashes, Values, Znode, Znodes, to_bytes
 
 T = TypeVar("T")
+_Self = TypeVar("_Self", bound="Client")
 
 MAX_LOST_SESSIONS = 1000
 """How many lost sessions a client remembers in order to close them with itself. Older ones are left to expire."""
@@ -88,6 +90,28 @@ class Client(Znodes, Closing):
         self._hubs = PerProcess(functools.partial(Hub, self._cluster, self._background))
         self._workers = PerProcess(functools.partial(Worker, self.session, name))
 
+    @classmethod
+    def from_env(
+        cls: type[_Self],
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        shuffle: bool = False,
+        user: str | None = None,
+        password: str | None = None,
+        token: str | None = None,
+        token_file: str | os.PathLike[str] | None = None,
+        tls: ssl.SSLContext | None = None,
+        timeout: float = 15,
+        session_timeout: float = 30,
+        name: str | None = None,
+    ) -> _Self:
+        """Returns a client that connects as the `holt` command would, also under `holt lock`.
+
+        The endpoints, the login and the TLS files come from the command's variables, unless an argument replaces them.
+        """
+        settings = connection_settings(endpoints, user, password, token, token_file, tls)
+        return cls(**settings, shuffle=shuffle, timeout=timeout, session_timeout=session_timeout, name=name)
+
     def sync(self) -> int:
         """Makes later reads include every write that any client has completed, and returns the zxid.
 
@@ -126,7 +150,7 @@ class Client(Znodes, Closing):
         shared holders, and `limit` makes it a semaphore. Other clients can read `data`. Setting `cancel` ends the wait
         with Cancelled. If an outage or a restore ends the waiter's session, it queues again with a new one.
         """
-        return self._acquire(self.session(), path, data, timeout, shared, limit, acl, cancel)
+        return self._acquire(self.session(), path, data, timeout, shared, limit, acl, cancel)._watched()
 
     def lock_async(
         self,
@@ -156,7 +180,7 @@ class Client(Znodes, Closing):
 
         Unlike `lock`, it also waits out an outage that has already begun, provided that the client has worked before.
         """
-        return self._acquire(None, path, data, timeout, False, None, acl, cancel)
+        return self._acquire(None, path, data, timeout, False, None, acl, cancel)._watched()
 
     def _acquire(
         self,
@@ -169,7 +193,7 @@ class Client(Znodes, Closing):
         acl: str | Sequence[str],
         cancel: threading.Event | None,
     ) -> Lock:
-        """Waits for a lock, in as many sessions as that takes."""
+        """Waits for a lock, in as many sessions as that takes. The caller must watch the result."""
         began = Stopwatch()
         timeout = math.inf if timeout is None else timeout
         while True:
@@ -201,10 +225,7 @@ class Client(Znodes, Closing):
 
     def enqueue(self, queue: str, data: Data, *, acl: str | Sequence[str] = (), key: str | None = None) -> Enqueued:
         """Adds an item to the end of a queue, which need not exist."""
-        transaction = self.transaction()
-        transaction.create(f"{queue_path(queue)}/item-", data, sequential=True, parents=True, acl=acl)
-        created = transaction.commit(key=key)[0]
-        return Enqueued(created.path, created.stat.czxid if created.stat else 0)
+        return enqueue(self, queue, data, acl, key)
 
     def take(
         self,

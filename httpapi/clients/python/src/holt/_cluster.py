@@ -205,8 +205,7 @@ class Cluster:
         try:
             return self._retry(request, Unavailable("an earlier call got no outcome") if repeated else None)
         except OutcomeUnknown:
-            with self._mutex.get():
-                self._unknown_keys.append(request.key)
+            self.note_unknown(request.key)
             raise
         except Unavailable as error:
             if supplied:
@@ -214,6 +213,11 @@ class Cluster:
             if request.write and not request.secret_key:
                 error.key = request.key
             raise
+
+    def note_unknown(self, key: str | None) -> None:
+        """Records that the caller of a write has not learned its outcome, so that a repeat is not taken for a first."""
+        with self._mutex.get():
+            self._unknown_keys.append(key)
 
     def _retry(self, request: Request, unknown: HoltError | None) -> Response:
         limit = (request.wait or 0) + (self.timeout if request.timeout is None else request.timeout)

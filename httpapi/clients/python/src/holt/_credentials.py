@@ -51,12 +51,17 @@ class Credentials:
         return self._file is not None and self._accepted and recent
 
 
-def _read_token_file(path: str | os.PathLike[str]) -> str:
+def first_line(path: str | os.PathLike[str]) -> str:
+    """Returns the secret in a file, without a byte order mark or a line ending."""
     with open(path, "rb") as file:
         raw = file.read(MAX_TOKEN_FILE)
     utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     text = raw.decode("utf-16" if utf16 else "utf-8-sig", errors="replace")
-    return _bearer(re.split(r"[\r\n]", text)[0], f"the first line of {os.fspath(path)}")
+    return re.split(r"[\r\n]", text)[0]
+
+
+def _read_token_file(path: str | os.PathLike[str]) -> str:
+    return _bearer(first_line(path), f"the first line of {os.fspath(path)}")
 
 
 def _bearer(token: str, source: str) -> str:

@@ -98,16 +98,21 @@ class _Reader(io.RawIOBase):
         return self._receive(buffer)
 
 
+class OptionalTLS(ssl.SSLContext):
+    """TLS settings that apply to the https endpoints and permit others, as those of the `holt` command do."""
+
+
 class Endpoint:
     """A URL with its idle connections. A load balancer or a DNS name can have several members behind it."""
 
     def __init__(self, text: str, tls: ssl.SSLContext | None) -> None:
-        url = urllib.parse.urlsplit(text if "://" in text else ("https://" if tls else "http://") + text)
+        requires_tls = tls is not None and not isinstance(tls, OptionalTLS)
+        url = urllib.parse.urlsplit(text if "://" in text else ("https://" if requires_tls else "http://") + text)
         if "@" in url.netloc:
             raise ValueError("an endpoint must not contain a login; pass user and password instead")
         if url.scheme not in ("http", "https") or not url.hostname or url.path.strip("/") or url.query or url.fragment:
             raise ValueError(f"invalid endpoint {text!r}: expected a URL such as http://10.0.0.1:7070")
-        if tls and url.scheme == "http":
+        if requires_tls and url.scheme == "http":
             raise ValueError(f"endpoint {text!r} must use https, because tls is given")
         self.url = f"{url.scheme}://{url.netloc}"
         self.heard_at = self.ready_at = float("-inf")  # The latest response, and the latest successful health check.

@@ -1,6 +1,7 @@
 """Deadlines, cancellation and background threads."""
 
 import atexit
+import contextlib
 import copy
 import logging
 import os
@@ -11,7 +12,7 @@ import time
 import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Generic, TypeVar
+from typing import TYPE_CHECKING, Generic, TypeVar
 
 from ._errors import Cancelled, HoltError
 
@@ -145,6 +146,23 @@ class Closing(ABC):
 
     def __exit__(self, *exception: object) -> None:
         self.close()
+
+
+class BlockingHold(ABC):
+    """A lock or a job of the blocking client. It is already held when `async with` rejects it, so it is released."""
+
+    @abstractmethod
+    def release(self) -> None: ...
+
+    if not TYPE_CHECKING:  # A type checker must still report the mistake.
+
+        async def __aenter__(self):
+            with contextlib.suppress(HoltError):
+                self.release()
+            raise TypeError("holt.Client blocks the event loop and does not support `async with`; use holt.AsyncClient")
+
+        async def __aexit__(self, *exception):
+            """`async with` looks for this method before it calls the other."""
 
 
 def backoff(failures: int) -> float:

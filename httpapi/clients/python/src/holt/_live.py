@@ -37,6 +37,7 @@ class Live(Closing, Generic[T]):
         self._changed = PerProcess(threading.Condition)  # Guards _value and _revision.
         self._revision = 0
         self._unusable: Exception | None = None
+        self._on_change: Callable[[], None] = lambda: None  # Runs in the stream's thread after each new value.
         self._mirror = Mirror(hubs, Lifetime(hubs.get().lifetime), path, scope, self._show)
         try:
             self._mirror.start()
@@ -58,6 +59,7 @@ class Live(Closing, Generic[T]):
                 self._revision += 1
                 self._unusable = None
                 self._changed.get().notify_all()
+            self._on_change()
 
     @property
     def value(self) -> T:

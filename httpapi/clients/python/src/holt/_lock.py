@@ -27,6 +27,7 @@ from ._lifetime import (
     EXIT_WAIT,
     MAX_BACKOFF,
     MIN_BACKOFF,
+    BlockingHold,
     Cancellable,
     Lifetime,
     Stopwatch,
@@ -48,7 +49,7 @@ ENTRY_WATCH_DELAY = 1.0
 """How long a lock is held before its queue entry is watched. Most locks are released sooner."""
 
 
-class Lock:
+class Lock(BlockingHold):
     """One acquisition of a lock. As a context manager, it can be entered once, and is released on exit.
 
     Python cannot interrupt the code that runs under a lock. That code must look at `held`, `check` or `lost`, and
@@ -92,7 +93,14 @@ class Lock:
         self.path, self.token = turn["path"], turn["fencing_token"]
         self._lifetime = Lifetime(lease)
         self._entered = threading.Lock()  # The first `with` takes it for good.
-        spawn("lock", lambda: end_when_deleted(lease, self._lifetime, self.path, self.token, "queue entry"))
+
+    def _watch(self) -> None:
+        """Watches the queue entry until the lock is lost or released. Every holder must call it in some thread."""
+        end_when_deleted(self._lease, self._lifetime, self.path, self.token, "queue entry")
+
+    def _watched(self) -> "Lock":
+        spawn("lock", self._watch)
+        return self
 
     def _enqueue(self, wait: float, waiting: Lifetime | None = None) -> Any:
         headers = {"Content-Type": "application/octet-stream"}

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from ._cluster import Request, Response
 from ._lease import Lease
-from ._lifetime import Closing
+from ._lifetime import Closing, Lifetime
 from ._lock import Lock
 from ._znodes import Data, Znodes
 
@@ -30,8 +30,8 @@ class Session(Znodes, Closing):
         """An Event that is set when the session is lost or closed."""
         return self._lease.ended
 
-    def _send(self, request: Request) -> Response:
-        return self._lease.send(request)
+    def _send(self, request: Request, part: Lifetime | None = None) -> Response:
+        return self._lease.send(request, part)
 
     @property
     def alive(self) -> bool:
@@ -60,7 +60,7 @@ class Session(Znodes, Closing):
             acl=acl,
             cancel=cancel,
             owns_lease=False,
-        )
+        )._watched()
 
     def close(self) -> None:
         """Ends the session, which deletes its ephemeral znodes and releases its locks.

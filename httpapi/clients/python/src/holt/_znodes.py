@@ -4,7 +4,7 @@ import base64
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from ._cluster import Cluster, Request, Response
 from ._errors import BadArguments, BadVersion, NoNode
@@ -131,21 +131,24 @@ def _match_header(if_match: Stat | int | None) -> dict[str, str]:
     return {} if if_match is None else {"If-Match": f"{if_match:d}"}
 
 
-class Transaction:
-    """A list of ops that `commit` applies atomically. Each op sees the effects of the ops before it.
+_Self = TypeVar("_Self", bound="Ops")
+
+
+class Ops:
+    """The ops of a transaction. Each op sees the effects of the ops before it.
 
     The `type` of a write sets the type with which documents read the znode. Without it, the znode keeps its type.
     """
 
-    def __init__(self, send: Callable[[Request], Response], ops: Sequence[dict[str, Any]] = ()) -> None:
-        self._send, self._ops = send, list(ops)
+    def __init__(self, ops: list[dict[str, Any]]) -> None:
+        self._ops = ops
 
-    def _add(self, op: str, path: str, **arguments: Any) -> "Transaction":
+    def _add(self: _Self, op: str, path: str, **arguments: Any) -> _Self:
         self._ops.append({"op": op, "path": path, **arguments})
         return self
 
     def create(
-        self,
+        self: _Self,
         path: str,
         data: Data = b"",
         *,
@@ -155,7 +158,7 @@ class Transaction:
         parents: bool = False,
         acl: str | Sequence[str] = (),
         type: ValueType | None = None,
-    ) -> "Transaction":
+    ) -> _Self:
         """Creates a znode. The arguments are those of Client.create."""
         mode = ("ephemeral" if ephemeral else "persistent") + ("_sequential" if sequential else "")
         arguments: dict[str, Any] = {"mode": mode, "parents": parents, **_data_fields(data, type)}
@@ -167,35 +170,43 @@ class Transaction:
             arguments["acl"] = [_parse_acl_entry(entry) for entry in acl_entries(acl)]
         return self._add("create", path, **arguments)
 
-    def put(self, path: str, data: Data, *, parents: bool = False, type: ValueType | None = None) -> "Transaction":
+    def put(self: _Self, path: str, data: Data, *, parents: bool = False, type: ValueType | None = None) -> _Self:
         """Creates a znode or replaces its data. To add a condition, use `create` or `set` instead."""
         return self._add("put", path, parents=parents, **_data_fields(data, type))
 
     def set(
-        self, path: str, data: Data, *, if_match: Stat | int | None = None, type: ValueType | None = None
-    ) -> "Transaction":
+        self: _Self, path: str, data: Data, *, if_match: Stat | int | None = None, type: ValueType | None = None
+    ) -> _Self:
         """Replaces the data of an existing znode."""
         return self._add("set", path, **_data_fields(data, type), **_match_fields(if_match))
 
-    def delete(self, path: str, *, if_match: Stat | int | None = None, recursive: bool = False) -> "Transaction":
+    def delete(self: _Self, path: str, *, if_match: Stat | int | None = None, recursive: bool = False) -> _Self:
         """Deletes a znode."""
         return self._add("delete", path, recursive=recursive, **_match_fields(if_match))
 
-    def check(self, path: str, *, if_match: Stat | int | None = None) -> "Transaction":
+    def check(self: _Self, path: str, *, if_match: Stat | int | None = None) -> _Self:
         """Fails the transaction unless the znode exists and matches."""
         return self._add("check", path, **_match_fields(if_match))
 
-    def check_absent(self, path: str) -> "Transaction":
+    def check_absent(self: _Self, path: str) -> _Self:
         """Fails the transaction if the znode exists."""
         return self._add("check", path, absent=True)
 
-    def check_document(self, path: str, etag: str) -> "Transaction":
+    def check_document(self: _Self, path: str, etag: str) -> _Self:
         """Fails the transaction unless the document at `path` still has the `etag` of a read."""
         return self._add("check", path, document=etag or "")
 
-    def get(self, path: str) -> "Transaction":
+    def get(self: _Self, path: str) -> _Self:
         """Reads a znode. One transaction can read 64 KiB."""
         return self._add("get", path)
+
+
+class Transaction(Ops):
+    """A list of ops that `commit` applies atomically."""
+
+    def __init__(self, send: Callable[[Request], Response], ops: Sequence[dict[str, Any]] = ()) -> None:
+        super().__init__(list(ops))
+        self._send = send
 
     def commit(self, *, key: str | None = None) -> list[Result]:
         """Applies all ops, or none. If an op fails, `problem["failed"]` of the exception is its index."""
@@ -218,8 +229,8 @@ class Znodes:
     def __init__(self, cluster: Cluster, lifetime: Lifetime) -> None:
         self._cluster, self._lifetime = cluster, lifetime
 
-    def _send(self, request: Request) -> Response:
-        request.lifetime = self._lifetime
+    def _send(self, request: Request, part: Lifetime | None = None) -> Response:
+        request.lifetime = part or self._lifetime
         return self._cluster.call(request)
 
     def _read(self, route: str, path: str, linearizable: bool, **query: str) -> Any:

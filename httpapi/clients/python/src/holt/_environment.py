@@ -1,0 +1,91 @@
+"""The settings that the `holt` command takes from its environment."""
+
+import contextlib
+import os
+import ssl
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from ._credentials import first_line
+from ._http import OptionalTLS
+
+
+def connection_settings(
+    endpoints: str | Sequence[str] | None,
+    user: str | None,
+    password: str | None,
+    token: str | None,
+    token_file: str | os.PathLike[str] | None,
+    tls: ssl.SSLContext | None,
+) -> dict[str, Any]:
+    """Returns these arguments of Client, completed from the environment. Client itself reads HOLT_SYNC."""
+    if endpoints is None:
+        listed = os.environ.get("HOLT_ENDPOINTS", "").split(",")
+        endpoints = [url for url in listed if url.strip()] or "127.0.0.1:7070"
+    login = {"user": user, "password": password, "token": token, "token_file": token_file}
+    if token is None and token_file is None:
+        login = _login(user, password)
+    return {"endpoints": endpoints, "tls": tls or _tls(), **login}
+
+
+def _variable(name: str) -> str | None:
+    """Returns a variable, or None if it is empty. `holt lock` passes empty values to override inherited ones."""
+    return os.environ.get(name) or None
+
+
+@contextlib.contextmanager
+def _reading(variables: str) -> Iterator[None]:
+    """Names the variables in an error instead of their values, which may be secrets that were put there by mistake."""
+    try:
+        yield
+    except OSError as error:
+        raise ValueError(f"cannot read the file in {variables}: {error.strerror}") from None
+
+
+def _login(user: str | None, password: str | None) -> dict[str, Any]:
+    token_file = _variable("HOLT_TOKEN_FILE")
+    if user is None:
+        user = _variable("HOLT_USER")
+        if user and token_file:
+            raise ValueError("HOLT_TOKEN_FILE and HOLT_USER cannot be used together; a token already names its user")
+    if user is not None:
+        return {"user": user, "password": _password(user) if password is None else password}
+    if password is not None or _variable("HOLT_PASSWORD_FILE"):
+        raise ValueError("a password (HOLT_PASSWORD_FILE) requires a user (HOLT_USER)")
+    if token_file:
+        with _reading("HOLT_TOKEN_FILE"):
+            os.stat(token_file)
+        return {"token_file": token_file}
+    return {"token": _variable("HOLT_INHERITED_TOKEN")}
+
+
+def _password(user: str) -> str:
+    if file := _variable("HOLT_PASSWORD_FILE"):
+        with _reading("HOLT_PASSWORD_FILE"):
+            if password := first_line(file):
+                return password
+        raise ValueError("the first line of the file in HOLT_PASSWORD_FILE is empty")
+    inherited = _variable("HOLT_INHERITED_PASSWORD")
+    if not inherited or user != _variable("HOLT_USER"):
+        raise ValueError(f"the user {user!r} needs a password; set HOLT_PASSWORD_FILE")
+    return inherited
+
+
+def _tls() -> ssl.SSLContext | None:
+    ca = _variable("HOLT_CA")
+    certificate = _variable("HOLT_CERT")
+    key = _variable("HOLT_KEY")
+    if bool(certificate) != bool(key):
+        raise ValueError("HOLT_CERT and HOLT_KEY must be set together")
+    if not ca and not certificate:
+        return None
+    context = OptionalTLS(ssl.PROTOCOL_TLS_CLIENT)
+    if ca:
+        with _reading("HOLT_CA"):
+            context.load_verify_locations(ca)
+    else:
+        context.load_default_certs()
+    if certificate:
+        with _reading("HOLT_CERT or HOLT_KEY"):
+            context.load_cert_chain(certificate, key, password=b"")  # OpenSSL must not prompt for one.
+    return context
