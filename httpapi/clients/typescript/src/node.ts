@@ -1,7 +1,7 @@
-// The entry point for Node, which adds token files, TLS settings, HOLT_ENDPOINTS and HOLT_SYNC.
+// The entry point for Node, which adds token files, TLS settings and the environment.
 
 import dns from "node:dns";
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import type { LookupFunction, Socket } from "node:net";
@@ -12,6 +12,7 @@ import nodeTls, { type TLSSocket } from "node:tls";
 import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
 import { bearer } from "./credentials.js";
 import { splitEndpoints } from "./endpoints.js";
+import { firstLine, loginFromEnv, tlsFromEnv, type TlsOptions } from "./environment.js";
 import { startTimer } from "./lifetime.js";
 import { type HttpRequest, type HttpResponse, LookupPending, NotSent, type Platform } from "./platform.js";
 
@@ -25,11 +26,14 @@ const KNOWN_ADDRESS_DELAY = 500;
 const BACKGROUND_GAP = 10;
 const POOL = { keepAlive: true, maxFreeSockets: 8, timeout: 60_000 };
 
+/** TLS settings that apply to the https endpoints and permit others, as those of the `holt` command do. */
+const optionalTls = new WeakSet<object>();
+
 export interface ClientOptions extends WebOptions {
   /** A file whose first line is a token. It is read again when a member rejects the token. */
   tokenFile?: string | undefined;
   /** The CAs to trust and the client certificate, in PEM. The default trusts Node's CAs. */
-  tls?: { ca?: string | Uint8Array; cert?: string | Uint8Array; key?: string | Uint8Array } | undefined;
+  tls?: TlsOptions | undefined;
 }
 
 /**
@@ -42,18 +46,31 @@ export class Client extends WebClient {
     const { tokenFile, tls } = options;
     if (tokenFile !== undefined && options.token !== undefined) throw new TypeError("token and tokenFile cannot both be given");
     const listed = splitEndpoints(options.endpoints ?? (process.env.HOLT_ENDPOINTS || DEFAULT_ENDPOINT));
-    const endpoints = listed.map((url) => (tls && !url.includes("://") ? `https://${url}` : url));
-    if (tls && endpoints.some((url) => !/^https:/i.test(url))) throw new TypeError("all endpoints must use https, because tls is given");
+    const requiresTls = tls && !optionalTls.has(tls);
+    const endpoints = listed.map((url) => (requiresTls && !url.includes("://") ? `https://${url}` : url));
+    if (requiresTls && endpoints.some((url) => !/^https:/i.test(url))) throw new TypeError("all endpoints must use https, because tls is given");
     super({ ...options, endpoints, token: tokenFile === undefined ? options.token : tokenReader(tokenFile) }, nodePlatform(tls));
+  }
+
+  /**
+   * Returns a client that connects as the `holt` command would, also under `holt lock`. The endpoints, the login and the TLS
+   * files come from the command's variables, unless an option replaces them.
+   */
+  static fromEnv(options: ClientOptions = {}): Client {
+    if (typeof options !== "object" || Array.isArray(options)) throw new TypeError("expected options such as { endpoints }");
+    const listed = (process.env.HOLT_ENDPOINTS ?? "").split(",").filter((url) => url.trim());
+    const endpoints = options.endpoints ?? (listed.length > 0 ? listed : DEFAULT_ENDPOINT);
+    const login = options.token === undefined && options.tokenFile === undefined ? loginFromEnv(options) : {};
+    const tls = tlsFromEnv(options.tls);
+    if (tls && !options.tls) optionalTls.add(tls);
+    return new this({ ...options, ...login, endpoints, tls });
   }
 }
 
 /** Reads the file at once, so that a mistake is reported by the constructor. */
 function tokenReader(path: string): () => string {
   const read = () => {
-    const raw = readFileSync(path);
-    const encoding = raw[0] === 0xff ? "utf-16le" : raw[0] === 0xfe ? "utf-16be" : "utf-8";
-    const [line = ""] = new TextDecoder(encoding).decode(raw).split(/[\r\n]/);
+    const line = firstLine(path);
     bearer(line, `the first line of ${path}`);
     return line;
   };

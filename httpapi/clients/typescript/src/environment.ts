@@ -1,0 +1,73 @@
+// The settings that the `holt` command takes from its environment.
+
+import { readFileSync, statSync } from "node:fs";
+
+import type { Login } from "./credentials.js";
+
+export interface TlsOptions {
+  ca?: string | Uint8Array;
+  cert?: string | Uint8Array;
+  key?: string | Uint8Array;
+}
+
+/** Returns the secret in a file, without a byte order mark or a line ending. */
+export function firstLine(path: string): string {
+  const raw = readFileSync(path);
+  const encoding = raw[0] === 0xff ? "utf-16le" : raw[0] === 0xfe ? "utf-16be" : "utf-8";
+  const [line = ""] = new TextDecoder(encoding).decode(raw).split(/[\r\n]/);
+  return line;
+}
+
+/** Returns a variable, unless it is empty. `holt lock` passes empty values to override inherited ones. */
+function variable(name: string): string | undefined {
+  return process.env[name] || undefined;
+}
+
+/** Reads the file that a variable names, if any. An error omits the value, which may be a secret that was put there by mistake. */
+function readNamed<T>(name: string, read: (path: string) => T): T | undefined {
+  const path = variable(name);
+  try {
+    return path === undefined ? undefined : read(path);
+  } catch (error) {
+    throw new TypeError(`cannot read the file in ${name}: ${(error as NodeJS.ErrnoException).code}`);
+  }
+}
+
+/** Completes a login that has no token. */
+export function loginFromEnv(given: Login): Login & { tokenFile?: string } {
+  const tokenFile = variable("HOLT_TOKEN_FILE");
+  const user = given.user ?? variable("HOLT_USER");
+  if (user !== undefined) {
+    if (given.user === undefined && tokenFile) {
+      throw new TypeError("HOLT_TOKEN_FILE and HOLT_USER cannot be used together; a token already names its user");
+    }
+    return { user, password: given.password ?? passwordOf(user) };
+  }
+  if (given.password !== undefined || variable("HOLT_PASSWORD_FILE")) {
+    throw new TypeError("a password (HOLT_PASSWORD_FILE) requires a user (HOLT_USER)");
+  }
+  if (!tokenFile) return { token: variable("HOLT_INHERITED_TOKEN") };
+  readNamed("HOLT_TOKEN_FILE", (path) => statSync(path));
+  return { tokenFile };
+}
+
+function passwordOf(user: string): string {
+  const inherited = user === variable("HOLT_USER") ? variable("HOLT_INHERITED_PASSWORD") : undefined;
+  const password = readNamed("HOLT_PASSWORD_FILE", firstLine) ?? inherited;
+  if (password === "") throw new TypeError("the first line of the file in HOLT_PASSWORD_FILE is empty");
+  if (password === undefined) throw new TypeError(`the user ${JSON.stringify(user)} needs a password; set HOLT_PASSWORD_FILE`);
+  return password;
+}
+
+/** Completes the TLS settings. Each given one replaces its variable. */
+export function tlsFromEnv(given: TlsOptions | undefined): TlsOptions | undefined {
+  const tls = { ...given };
+  for (const [option, name] of [["ca", "HOLT_CA"], ["cert", "HOLT_CERT"], ["key", "HOLT_KEY"]] as const) {
+    const pem = tls[option] ?? readNamed(name, (path) => readFileSync(path));
+    // Node would take an empty CA bundle for a request to trust its own CAs.
+    if (pem?.length === 0) throw new TypeError(`tls.${option} (${name}) is empty`);
+    if (pem !== undefined) tls[option] = pem;
+  }
+  if ((tls.cert === undefined) !== (tls.key === undefined)) throw new TypeError("HOLT_CERT and HOLT_KEY must be set together");
+  return given || Object.keys(tls).length > 0 ? tls : undefined;
+}
