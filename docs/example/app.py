@@ -4,7 +4,6 @@ import contextlib
 import functools
 import json
 import logging
-import os
 import signal
 import sys
 import threading
@@ -110,8 +109,7 @@ def running(client: holt.Client, port: int = 0) -> Iterator[str]:
 
 def main(port: str = "8080") -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    token_file = os.environ.get("HOLT_TOKEN_FILE") or None
-    with holt.Client(session_timeout=10, token_file=token_file) as client, running(client, int(port)) as address:
+    with holt.Client.from_env(session_timeout=10) as client, running(client, int(port)) as address:
         print(f"http://{address}", flush=True)
         threading.Event().wait()
 
