@@ -52,7 +52,11 @@ type documentResult struct {
 // startDocumentClient returns a function that makes calls with one client of the language.
 func startDocumentClient(t *testing.T, language, url string) func(documentCall) documentResult {
 	t.Helper()
-	args := map[string][]string{"python": {python(), "document_calls.py"}, "typescript": {"node", "document_calls.js"}}[language]
+	args := map[string][]string{
+		"python":     {python(), "document_calls.py"},
+		"asyncio":    {python(), "document_calls.py", "asyncio"},
+		"typescript": {"node", "document_calls.js"},
+	}[language]
 	if language == "go" {
 		return startGoDocumentClient(t, url)
 	}

@@ -40,6 +40,7 @@ import (
 //	               Only clients that share streams need this command.
 //	register PATH  keeps a registration. Prints "registered".
 //	elect PATH     waits as a standby. Prints "elected TOKEN START END" and steps down. Its data is the language.
+//	lead PATH      is like lock for an election. Only asyncio needs this command.
 //	leader PATH    follows an election. Prints "leader TOKEN DATA" for each leader, with 0 and no data if there is none.
 //	members PATH   follows a group. Prints "members NAME=DATA ..." whenever it changes.
 //	events PATH    watches a subtree. Prints "subscribed", and then "event ZXID TYPE PATH DATA" or "event ZXID reset".
@@ -65,7 +66,8 @@ type driver struct {
 	lines [][]string
 }
 
-var languages = []string{"go", "python", "typescript"}
+// languages names the client libraries. "asyncio" is Python's AsyncClient.
+var languages = []string{"go", "python", "asyncio", "typescript"}
 
 // implementations adds the command line to the languages.
 var implementations = append(slices.Clone(languages), "command")
@@ -95,7 +97,13 @@ func startDriverVia(t *testing.T, way access, language string, members []*harnes
 	}
 	self, err := os.Executable()
 	check(t, err)
-	args := map[string][]string{"go": {self}, "python": {python(), "driver.py"}, "typescript": {"node", "driver.js"}, "command": {"bash", "driver.sh"}}[language]
+	args := map[string][]string{
+		"go":         {self},
+		"python":     {python(), "driver.py"},
+		"asyncio":    {python(), "driver_async.py"},
+		"typescript": {"node", "driver.js"},
+		"command":    {"bash", "driver.sh"},
+	}[language]
 	args = append(args, way.open(d, addresses), strconv.FormatInt(timeout.Milliseconds(), 10), strconv.FormatInt(sessionTimeout.Milliseconds(), 10))
 	d.cmd = command(t, []string{goDriverVariable + "=1", "HOLT=" + bin.Path}, args[0], args[1:]...)
 	if d.hosts != "" {

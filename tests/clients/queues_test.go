@@ -211,6 +211,7 @@ func TestWorkersUnderRandomFaults(t *testing.T) {
 			{name: "command", args: append([]string{bin.Path}, strings.Fields("queue work"+job)...)},
 			{name: "go", library: true, args: []string{self}},
 			{name: "python", library: true, args: []string{python(), "worker.py"}},
+			{name: "asyncio", library: true, args: []string{python(), "worker_async.py"}},
 			{name: "typescript", library: true, args: []string{"node", "worker.js"}},
 		}
 		if harness.Long() {

@@ -21,7 +21,7 @@ import (
 	"holt/tests/tier"
 )
 
-// The three libraries and the command line run through random member failures, outages and restores. They must report only
+// The libraries and the command line run through random member failures, outages and restores. They must report only
 // events, values and leaders that existed, in order, apply each write once, and never hold a lock at the same time.
 // HOLT_TEST_SEED selects the writes and the faults, although the timing still varies.
 func TestClientsUnderRandomFaults(t *testing.T) {
@@ -128,7 +128,10 @@ func (r *trial) start(way access) {
 	r.direct, err = client.New(client.Config{Endpoints: r.cluster.URLs(0), User: "root", Password: rootPassword, Timeout: harness.Patience})
 	check(r.t, err)
 	r.t.Cleanup(r.direct.Close)
-	create(r.t, r.direct, "/log", "/log/go", "/log/python", "/log/typescript", "/data", groupPath, "/jobs", "/services")
+	create(r.t, r.direct, "/log", "/data", groupPath, "/jobs", "/services")
+	for _, language := range languages {
+		create(r.t, r.direct, "/log/"+language)
+	}
 	put(r.t, r.direct, valuePath, "0")
 	r.handled = "0"
 	put(r.t, r.direct, handledPath, r.handled)

@@ -60,6 +60,7 @@ func startInstance(t testing.TB, implementation, name string, endpoints []string
 	program := map[string][]string{
 		"go":         {self},
 		"python":     {python(), "service.py"},
+		"asyncio":    {python(), "service_async.py"},
 		"typescript": {"node", "service.js"},
 		"command":    {"bash", "service.sh"},
 	}[implementation]

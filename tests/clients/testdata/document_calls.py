@@ -1,5 +1,6 @@
 """Makes one call for each line of its input. document_options_test.go describes the fields."""
 
+import asyncio
 import json
 import logging
 import logging.handlers
@@ -9,21 +10,24 @@ import holt
 
 log = logging.handlers.BufferingHandler(1000)
 logging.getLogger("holt").addHandler(log)
-client = holt.Client(timeout=60)
+if sys.argv[1:] == ["asyncio"]:
+    client, complete = holt.AsyncClient(timeout=60), asyncio.run
+else:
+    client, complete = holt.Client(timeout=60), lambda result: result
 names = {"dryRun": "dry_run", "ifMatch": "if_match"}
 
 
 def call(method, path, body=None, **options):
     if method == "read":
-        read = client.document(path, **options)
+        read = complete(client.document(path, **options))
         return {"value": read.value, "etag": read.etag}
     if method == "ops":
         transaction = client.transaction().create(path + "/created", body, **options)
-        transaction.put(path + "/put", body, **options).set(path + "/a", body, **options).commit()
+        complete(transaction.put(path + "/put", body, **options).set(path + "/a", body, **options).commit())
         return {}
     if method == "writeBack":
-        body = client.document(path, values=options.get("values", "typed"), slashes=options["slashes"]).value
-    written = client.put_document(path, body, **options)
+        body = complete(client.document(path, values=options.get("values", "typed"), slashes=options["slashes"])).value
+    written = complete(client.put_document(path, body, **options))
     return {"changed": list(written.changes or ()), "warnings": written.warnings, "transaction": written.transaction}
 
 

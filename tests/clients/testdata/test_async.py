@@ -1,0 +1,448 @@
+"""Tests AsyncClient in the installed Python package. asyncio_test.go provides the members."""
+
+import asyncio
+import contextlib
+import gc
+import inspect
+import itertools
+import json
+import os
+import secrets
+import sys
+import threading
+import time
+import unittest
+from unittest import mock
+
+import holt
+import test_client
+from test_client import LONG_SESSION, Case, forward, lose
+
+REPLACED_BY_ASYNC_CLIENT = {"lock_async", "take_async", "wait_for_async"}
+
+
+async def eventually(condition, observe=None):
+    await asyncio.to_thread(test_client.eventually, condition, observe)
+
+
+def holt_threads():
+    return sorted(thread.name for thread in threading.enumerate() if thread.name.startswith("holt"))
+
+
+def public_names(thing):
+    return {name for name in dir(thing) if not name.startswith("_")}
+
+
+def parameters(function):
+    found = inspect.signature(function).parameters.values()
+    return [(p.name, p.kind, p.default) for p in found if p.name != "cancel"]
+
+
+async def forever():
+    await asyncio.Future()
+
+
+class AsyncCase(Case, unittest.IsolatedAsyncioTestCase):
+    """`client` is a blocking client that observes the cluster, and `subject` is the client under test."""
+
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().slow_callback_duration = 60
+        self.name = secrets.token_hex()  # It labels the test's sessions.
+        self.subject = self.connect_async()
+
+    def connect_async(self, *arguments, **options):
+        client = holt.AsyncClient(*arguments, **{"session_timeout": LONG_SESSION, "name": self.name, **options})
+        self.addAsyncCleanup(client.close)
+        return client
+
+    def sessions(self):
+        listed = json.loads(forward("GET", "/v1/sessions", {}, b"")[2])["sessions"]
+        return [session for session in listed if session.get("name") == self.name]
+
+    def gate(self, matches):
+        """Returns a relay's URL, the requests whose responses it is holding back, and an Event that lets them pass."""
+        held, opened = [], threading.Event()
+
+        def respond(method, target, *rest):
+            response = forward(method, target, *rest)
+            if matches(method, target):
+                held.append(target)
+                opened.wait(120)
+            return response
+
+        url = self.relay(respond)
+        self.addCleanup(opened.set)
+        return url, held, opened
+
+
+class Calls(AsyncCase):
+    async def test_both_clients_have_the_same_calls(self):
+        """Each object of AsyncClient has the public names of its blocking counterpart, with the same parameters."""
+        self.client.enqueue(self.path, "a")
+        self.client.enqueue(self.path, "b")
+        pairs = [(self.client, self.subject), (self.client.transaction(), self.subject.transaction())]
+        for call in [
+            lambda client: client.session(),
+            lambda client: client.lock(f"{self.path}-lock", shared=True),
+            lambda client: client.take(self.path),
+            lambda client: client.register(f"{self.path}-registration"),
+            lambda client: client.live(self.path, bytes),
+            lambda client: client.watch(self.path),
+        ]:
+            pairs.append((call(self.client), await call(self.subject)))
+        self.assertEqual({type(b).__name__ for _, b in pairs}, {n for n in holt.__all__ if n.startswith("Async")})
+        self.assertEqual(parameters(holt.AsyncClient), parameters(holt.Client))
+        self.assertEqual(parameters(holt.Client.from_env), parameters(holt.Client))
+        for blocking, counterpart in pairs:
+            names = public_names(blocking) - REPLACED_BY_ASYNC_CLIENT
+            self.assertEqual(public_names(counterpart) - {"aclose"}, names)
+            for name in filter(lambda name, blocking=blocking: callable(getattr(blocking, name)), names):
+                self.assertEqual(parameters(getattr(counterpart, name)), parameters(getattr(blocking, name)), name)
+
+    async def test_calls_pass_on_every_argument(self):
+        """Each call hands each of its arguments to the blocking call of the same name."""
+        with mock.patch.object(holt.AsyncClient, "_opening", lambda _, start, wrap: asyncio.to_thread(start)):
+            for name in public_names(self.subject) - {"aclose", "close", "from_env", "transaction"}:
+                if name in ("sync", "lock", "elect", "enqueue"):  # These call a function that both clients share.
+                    continue
+                owner = next(kind for kind in holt.Client.__mro__ if name in vars(kind))
+                signature = inspect.signature(getattr(owner, name))
+                sent = {parameter[0]: object() for parameter in parameters(getattr(self.subject, name))}
+                with mock.patch.object(owner, name, autospec=True, side_effect=LookupError) as blocking:
+                    with self.assertRaises(LookupError):
+                        await getattr(self.subject, name)(**sent)
+                    received = signature.bind(*blocking.call_args.args, **blocking.call_args.kwargs).arguments
+                self.assertEqual({key: received.get(key) for key in sent}, sent, name)
+
+    async def test_locks_take_their_options(self):
+        session = await self.subject.session()
+        for owner in self.subject, session:
+            async with owner.lock(self.path, "a", limit=2) as first, owner.lock(self.path, limit=2):
+                self.assertEqual(self.client.get(first.path).text, "a")
+                with self.assertRaises(holt.LockTimeout):
+                    await owner.lock(self.path, limit=2, timeout=0)
+                with self.assertRaises(holt.BadArguments):
+                    await first.__aenter__()
+                with self.assertRaises(holt.BadArguments):
+                    await owner.lock(self.path, acl="")
+            await eventually(lambda: not self.entries(), self.entries)
+
+    def entries(self):
+        with contextlib.suppress(holt.NoNode):
+            return self.client.children(self.path)
+
+    async def test_jobs_end_as_their_blocks_do(self):
+        """An exception fails a job, a cancellation returns it, and finish() in the block cancels nothing."""
+        item = await self.subject.enqueue(self.path, "sweep")
+        with self.assertRaises(ValueError):
+            async with self.subject.take(self.path, backoff=0) as job:
+                int(job.text)
+        with self.assertRaises(asyncio.CancelledError):
+            async with self.subject.take(self.path, backoff=300):
+                raise asyncio.CancelledError
+        async with self.subject.take(self.path, timeout=60) as job:
+            with self.assertRaises(holt.BadArguments):
+                await job.on_finish.create(f"{self.path}/{job.uid}", str(job.attempt)).commit()
+            await job.finish()
+            await job.lost.wait()
+            await asyncio.sleep(0.01)
+        self.assertEqual((await self.subject.wait_for(f"{self.path}/{item.uid}")).text, "3")
+
+    async def test_cancelled_steps_of_an_iteration_lose_nothing(self):
+        await self.subject.put(self.path, "0")
+        async with self.subject.watch(self.path) as events, self.subject.live(self.path, int) as live:
+            values = aiter(live)
+            self.assertEqual(await anext(values), 0)
+            for n in range(1, 4):
+                for iterator in events, values:
+                    with self.assertRaises(asyncio.TimeoutError):
+                        await asyncio.wait_for(anext(iterator), 0.01)
+                await self.subject.update(self.path, lambda old: str(int(old.data) + 1))
+                self.assertEqual(((await anext(events)).data, await anext(values)), (str(n).encode(), n))
+            ends = asyncio.gather(anext(events, "end"), anext(values, "end"))
+            await asyncio.sleep(0.01)
+        self.assertEqual(await ends, ["end", "end"])
+
+    async def test_a_coroutine_function_is_no_parser(self):
+        self.assertRaisesRegex(TypeError, "async def", self.subject.live, self.path, forever)
+
+    async def test_a_blocking_hold_in_async_with_is_released(self):
+        self.client.enqueue(f"{self.path}-queue", "sweep")
+        for acquire in lambda: self.client.lock(self.path, timeout=0), lambda: self.client.take(f"{self.path}-queue"):
+            with self.assertRaisesRegex(TypeError, "AsyncClient"):
+                async with acquire():
+                    pass
+            acquire().release()
+
+
+class Losses(AsyncCase):
+    """Python 3.10 cannot count cancellations, so these tests run with both it and a later version."""
+
+    async def test_a_deleted_entry_or_claim_cancels_the_body(self):
+        await self.subject.enqueue(f"{self.path}-queue", "sweep")
+        for acquisition, suffix, lost in [
+            (self.subject.elect(self.path, "a"), "", holt.LockLost),
+            (self.subject.take(f"{self.path}-queue"), "/taken", holt.ClaimLost),
+        ]:
+            with self.assertRaisesRegex(lost, "deleted"):
+                async with acquisition as hold:
+                    self.client.delete(hold.path + suffix)
+                    await forever()
+
+    async def race(self, body, steps, locks=1):
+        """Runs `body` under locks, applies the steps, and returns the type of the exception that ends the task."""
+        held = asyncio.Future()
+        cleaning, cleaned = asyncio.Event(), asyncio.Event()
+
+        async def work():
+            try:
+                await forever()
+            finally:
+                cleaning.set()
+                if "clean up" in steps:
+                    await cleaned.wait()
+
+        async def hold():
+            async with self.subject.session() as session, contextlib.AsyncExitStack() as stack:
+                for _ in range(locks):
+                    lock = await stack.enter_async_context(session.lock(self.path, shared=True))
+                held.set_result(lock)
+                await body(work)
+
+        task = asyncio.create_task(hold())
+        cancel = task.cancel  # Timers and signal handlers store the method early.
+        lock = await held
+        await asyncio.sleep(0.01)
+        for step in steps:
+            if step == "lose":
+                lose(lock)  # The loss takes effect in the next iteration of the loop.
+            elif step == "cancel":
+                asyncio.get_running_loop().call_soon(cancel)
+            elif step == "cancel later":
+                task.cancel()
+            elif step == "clean up":
+                await cleaning.wait()
+        await asyncio.sleep(0.02)
+        cleaned.set()
+        await asyncio.wait([task], timeout=60)
+        return asyncio.CancelledError if task.cancelled() else type(task.exception())
+
+    async def test_only_a_loss_without_another_cancellation_raises_lock_lost(self):
+        async def stop_child(work):
+            child = asyncio.create_task(work())
+            try:
+                await forever()
+            finally:
+                child.cancel()
+                await child
+
+        bodies = {
+            "directly": lambda work: work(),
+            "in a task": lambda work: asyncio.create_task(work()),
+            "in gather": lambda work: asyncio.gather(work(), work()),
+            "in a child that it stops": stop_child,
+        }
+        outcomes = {
+            ("lose",): holt.LockLost,
+            ("lose", "clean up"): holt.LockLost,
+            ("lose", "cancel"): asyncio.CancelledError,
+            ("cancel", "lose"): asyncio.CancelledError,
+            ("lose", "clean up", "cancel later"): asyncio.CancelledError,
+            ("cancel", "clean up", "lose"): asyncio.CancelledError,
+        }
+        for (name, body), (steps, want), locks in itertools.product(bodies.items(), outcomes.items(), (1, 2)):
+            with self.subTest(work=name, steps=steps, locks=locks), self.assertLogs("holt"):
+                self.assertIs(await self.race(body, steps, locks), want)
+
+    async def test_a_cancellation_that_the_body_has_handled_does_not_hide_a_loss(self):
+        """Libraries implement their timeouts by cancelling the current task."""
+        task = asyncio.current_task()
+        with self.assertRaises(holt.LockLost):
+            async with self.subject.lock(self.path) as lock:
+                asyncio.get_running_loop().call_soon(task.cancel)
+                with contextlib.suppress(asyncio.CancelledError):
+                    await forever()
+                if sys.version_info >= (3, 11):
+                    task.uncancel()
+                lose(lock)
+                await forever()
+        await asyncio.sleep(0.01)  # No cancellation is left over.
+
+    async def test_a_timeout_during_the_cleanup_after_a_loss_is_reported(self):
+        async def hold(lock):
+            async with lock:
+                try:
+                    lose(lock)
+                    await forever()
+                finally:
+                    await forever()
+
+        with self.assertRaises(asyncio.TimeoutError):
+            await asyncio.wait_for(hold(await self.subject.lock(self.path)), 0.1)
+
+    @unittest.skipIf(sys.version_info < (3, 11), "asyncio.timeout needs Python 3.11")
+    async def test_a_timeout_at_the_moment_of_a_loss_is_reported(self):
+        with self.assertRaises(TimeoutError):
+            async with asyncio.timeout(None) as timeout, self.subject.lock(self.path) as lock:
+                lose(lock)
+                timeout.reschedule(0)
+                await forever()
+
+    async def test_a_body_that_swallows_the_cancellation_still_ends_with_lock_lost(self):
+        with self.assertRaises(holt.LockLost):
+            async with self.subject.lock(self.path) as lock:
+                lose(lock)
+                with contextlib.suppress(asyncio.CancelledError):
+                    await forever()
+
+
+class Cancellations(AsyncCase):
+    async def test_a_result_that_arrives_after_the_cancellation_is_given_up(self):
+        """The members have applied the request when the task is cancelled. Its session then ends, with all it owns."""
+        for route, start in [
+            ("/v1/sessions?", lambda client: client.session()),
+            ("/v1/sessions?", lambda client: client.elect(self.path, "a")),
+            ("/v1/locks", lambda client: client.lock(self.path)),
+            ("/v1/txn", lambda client: client.register(f"{self.path}-registration")),
+        ]:
+            url, held, opened = self.gate(lambda method, target, route=route: target.startswith(route))
+            task = asyncio.create_task(start(self.connect_async(url)))
+            await eventually(lambda held=held: held)
+            self.assertEqual(len(self.sessions()), 1)
+            task.cancel()
+            await asyncio.wait([task])
+            opened.set()
+            await eventually(lambda: not self.sessions(), self.sessions)
+
+    async def test_close_covers_a_session_that_is_being_opened(self):
+        url, held, opened = self.gate(lambda method, target: target.startswith("/v1/sessions?"))
+        client = self.connect_async(url)
+        task = asyncio.create_task(client.lock(self.path))
+        await eventually(lambda: held)
+        task.cancel()
+        asyncio.get_running_loop().call_later(0.2, opened.set)
+        with mock.patch("holt._async_client.CLOSE_WAIT", 60):
+            await client.aclose()
+        self.assertEqual(self.sessions(), [])
+        with self.assertRaises(holt.Closed):
+            await client.get("/")
+
+    async def test_a_key_settles_a_cancelled_write(self):
+        url, held, opened = self.gate(lambda method, target: target == "/v1/txn")
+        session = await self.connect_async(url).session()
+        task = asyncio.create_task(session.create(self.path, key=self.name))
+        await eventually(lambda: held)
+        task.cancel()
+        await asyncio.wait([task])
+        opened.set()
+        await session.close()  # The repeat must not report this as the outcome.
+        with contextlib.suppress(holt.OutcomeUnknown):
+            self.assertEqual(await session.create(self.path, key=self.name), self.path)
+
+    async def test_a_dropped_watch_ends(self):
+        async def follow():
+            async for _ in await self.subject.watch(self.path):
+                pass
+
+        task = asyncio.create_task(follow())
+        await eventually(lambda: "holt async waits" in holt_threads())
+        task.cancel()
+        await asyncio.wait([task])
+        del task
+        await eventually(lambda: gc.collect() >= 0 and not holt_threads(), holt_threads)
+
+    async def test_a_program_that_exits_leaves_no_session(self):
+        program = f"""
+import asyncio, holt
+holt._async_threads.EXIT_WAIT = holt._lifetime.EXIT_WAIT = 60  # The machine may be busy.
+async def main():
+    client = holt.AsyncClient(session_timeout={LONG_SESSION}, name={self.name!r})
+    async def hold():
+        async with client.lock({self.path!r}):
+            await asyncio.Future()
+    tasks = [asyncio.create_task(hold()) for _ in range(3)]
+    while not await client.exists({self.path!r}) or len(await client.children({self.path!r})) < 3:
+        await asyncio.sleep(0.01)
+asyncio.run(main())
+"""
+        process = await asyncio.create_subprocess_exec(sys.executable, "-c", program)
+        self.assertEqual((await process.wait(), self.sessions()), (0, []))
+
+
+class Bursts(AsyncCase):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        asyncio.get_running_loop().set_debug(False)  # It records a traceback for each future.
+
+    @contextlib.asynccontextmanager
+    async def at_most_threads(self, limit):
+        """Counts the threads whenever one starts, and checks that all of them end afterwards."""
+        await eventually(lambda: not holt_threads(), holt_threads)
+        counts = []
+        start = threading.Thread.start
+
+        def count(thread):
+            start(thread)
+            counts.append(threading.active_count())
+
+        with mock.patch.object(threading.Thread, "start", count):
+            yield
+        print(f"{self.id()}: at most {max(counts)} threads", file=sys.stderr)
+        self.assertLessEqual(max(counts), limit)
+        await eventually(lambda: not holt_threads(), holt_threads)
+
+    async def test_200_locks_in_one_session(self):
+        async with self.at_most_threads(250), self.subject.session() as session:
+            locks = await asyncio.gather(*(session.lock(f"{self.path}/{n}") for n in range(200)))
+            await asyncio.sleep(1.5)  # By now, the entries are being watched.
+            await asyncio.gather(*(lock.release() for lock in locks))
+
+    async def test_2000_reads_cost_no_lock(self):
+        """The long version has a session timeout of 2 s, and repeats the burst until several of those have passed."""
+        timeout, duration = (2, 10) if os.environ.get("TEST_LONG") else (LONG_SESSION, 0)
+        client = self.connect_async(session_timeout=timeout)
+        async with self.at_most_threads(40), client.lock(self.path) as lock:
+            began = time.monotonic()
+            while True:
+                await asyncio.gather(*(client.get(lock.path) for _ in range(2000)))
+                if time.monotonic() - began >= duration:
+                    break
+
+    async def test_stuck_calls_delay_no_release(self):
+        """While all threads for reads and writes are stuck, a lock is acquired and released. Cancelled calls that are
+        still queued are never sent.
+        """
+        url, held, opened = self.gate(lambda method, target: "gated" in target)
+        client = self.connect_async(url, timeout=LONG_SESSION)
+        calls = [client.exists("/gated") for _ in range(50)] + [client.put(f"{self.path}-gated", "") for _ in range(50)]
+        burst = asyncio.gather(*calls, return_exceptions=True)
+        await eventually(lambda: len(held) >= 32)
+        async with client.lock(self.path):
+            pass
+        self.assertEqual(self.sessions(), [])
+        burst.cancel()
+        await asyncio.wait([burst])
+        self.assertIsInstance(burst.exception(), asyncio.CancelledError)
+        opened.set()
+        await client.put(self.path, "")
+        self.assertEqual(self.client.get(f"{self.path}-gated").stat.version, 15)
+
+    async def test_queued_calls_fail_together_in_an_outage(self):
+        """Calls that have waited behind failing ones fail unsent, with the cause. One with a key stays unknown."""
+        sent = set()
+
+        def refuse(method, target, *rest):
+            sent.add(target)
+            return 503, {"Holt-Zxid": "0"}, b'{"code":"no_leader"}'
+
+        client = self.connect_async(self.relay(refuse), timeout=3)
+        calls = [client.put(f"/{n}", "") for n in range(200)] + [client.put("/keyed", "", key="k")]
+        *errors, keyed = await asyncio.gather(*calls, return_exceptions=True)
+        self.assertLess(len(sent), 100)
+        self.assertIsInstance(errors[-1], holt.Unavailable)
+        self.assertIn("not sent", str(errors[-1]))
+        self.assertEqual((type(keyed), keyed.key), (holt.OutcomeUnknown, "k"))
+
+
+if __name__ == "__main__":
+    unittest.main()
