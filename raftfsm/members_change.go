@@ -476,3 +476,21 @@ func (e *edit) checkRemoval(ctx context.Context, s server) error {
 	}
 	return errNotReady
 }
+
+// checkQuorum rejects a change unless a quorum of the resulting voters responds. It queries them now, at their new
+// addresses, because earlier responses may be out of date.
+func (n *Node) checkQuorum(ctx context.Context, after []server) error {
+	answers := n.askVoters(ctx, after)
+	needed := len(after)/2 + 1
+	if len(answers) >= needed {
+		return nil
+	}
+	var silent []string
+	for _, s := range after {
+		if _, ok := answers[s.Name]; !ok {
+			silent = append(silent, s.Name)
+		}
+	}
+	return command.Refuse(command.ChangeUnsafe, "this change would lose quorum: %d of the %d voters are needed and %d responded (no response from %s)",
+		needed, len(after), len(answers), strings.Join(silent, ", "))
+}
