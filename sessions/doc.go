@@ -40,8 +40,8 @@
 //
 // An expiry is bound to the leader's term and is rejected in any other term (see znode.ExpireSessionOp). It is also
 // rejected if the session was used after the expiry was proposed, because a transaction that changes the state renews
-// its session when it is applied. A transaction that changes nothing, or is rejected, renews its session only on a
-// best-effort basis, as Touch does.
+// its session when it is applied, even while an expiry is in flight. A transaction that changes nothing, or is
+// rejected, renews its session only on a best-effort basis, as Touch does.
 //
 // # Timing
 //

@@ -291,6 +291,34 @@ func TestKeepaliveDuringAFailedExpiryHoldsForAFullTimeout(t *testing.T) {
 	})
 }
 
+// A write of the session is applied while its expiry is in flight. However that proposal ends, the session lives for a full
+// timeout after the write, and then expires.
+func TestWriteDuringAnExpiryHoldsForAFullTimeout(t *testing.T) {
+	for _, outcome := range []error{command.ErrNoLeader, command.ErrUnknown} {
+		inVirtualTime(t, func(t *testing.T) {
+			const timeout = 5 * time.Second
+			f := clusterWithLeader(t, 1)
+			defer f.close()
+			f.open(1, timeout)
+			written := make(chan time.Time)
+			f.members[0].set(func(m *member) {
+				m.propose = func(context.Context, *znode.Txn) (*znode.Result, error) {
+					m.set(func(m *member) { m.propose = nil })
+					write := &znode.Txn{Session: new(key(1)), Ops: []znode.Op{znode.PutOp(znode.MustPath("/x"), "")}}
+					if r, err := f.apply(write); err != nil || r.Code != znode.OK {
+						t.Errorf("the write returned %+v, %v, want success", r, err)
+					}
+					written <- time.Now()
+					return nil, outcome
+				}
+			})
+			renewed := <-written
+			time.Sleep(2 * timeout)
+			within(t, "the expiry after "+outcome.Error(), f.endOf(1), renewed, timeout, timeout+retryPause+time.Second)
+		})
+	}
+}
+
 // Whatever happens while its expiry is in flight, a session whose client stays silent ends on time.
 func TestSilentSessionEndsAfterAnInterruptedExpiry(t *testing.T) {
 	const timeout = 2 * time.Second

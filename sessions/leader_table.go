@@ -152,7 +152,8 @@ func (t *leaseTable) apply(changes []command.SessionChange, now time.Duration) {
 				t.promised[l] = t.deadline(l)
 			}
 			l.session = c.Session
-			t.renew(l, now)
+			// Unlike a keepalive, a transaction counts in every state. An expiry that was proposed before it is rejected.
+			l.renewed = max(l.renewed, now)
 		case c.Kind == command.SessionClosed:
 			t.remove(l)
 		}
