@@ -35,7 +35,7 @@ type disk struct {
 	checksummed checksummedStore // raw, or nil if it does not implement the interface
 
 	early       earlyAppends
-	failed      atomic.Pointer[error]       // the first fatal error, or nil
+	failed      atomic.Pointer[failure]     // the first fatal error, or nil
 	leads       atomic.Pointer[func() bool] // see Logs.GuardConfigurations
 	tailDeleted atomic.Bool                 // set if Raft has deleted the tail of the log and nothing has been stored since
 
@@ -47,20 +47,33 @@ var (
 	_ raft.StableStore = (*disk)(nil)
 )
 
+// failure is a fatal error of the disk.
+type failure struct {
+	err      error
+	reported chan struct{} // closed if Config.Fatal returns; waiting for a mutex instead would stop a test's virtual clock
+}
+
 // trip records and reports err if it is the first fatal error. It returns the first fatal error.
 func (d *disk) trip(err error) error {
-	if d.failed.CompareAndSwap(nil, &err) {
+	f := &failure{err: err, reported: make(chan struct{})}
+	if d.failed.CompareAndSwap(nil, f) {
 		d.fatal(err)
+		close(f.reported)
 	}
-	return *d.failed.Load()
+	return d.fatalError()
 }
 
 // fatalError returns the first fatal error, or nil if there has been none.
+//
+// While the error is being reported, fatalError blocks, normally until the process exits. Raft panics on some errors of its
+// stores. Such a panic would replace the exit status, and could hang on a blocked standard error.
 func (d *disk) fatalError() error {
-	if p := d.failed.Load(); p != nil {
-		return *p
+	f := d.failed.Load()
+	if f == nil {
+		return nil
 	}
-	return nil
+	<-f.reported
+	return f.err
 }
 
 // catchPanic runs f and converts a panic into an error. bbolt panics on a damaged page, and reading a mapped page

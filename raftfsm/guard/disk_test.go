@@ -368,3 +368,37 @@ func TestTruncatingAnOpenFileIsReportedAsFatal(t *testing.T) {
 		t.Errorf("after the truncation, a read failed: %v, with the fatal errors %v; want true and one fatal error", failed, g.fatal)
 	}
 }
+
+// Fatal normally exits the process, which can take a moment. Until it returns, no other call may return the error, because the
+// library would panic if that call stored a term.
+func TestNoCallReturnsAFatalErrorWhileItIsBeingReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		raw := &faultyStore{InmemStore: raft.NewInmemStore(), err: syscall.EIO}
+		exit := make(chan struct{})
+		logs, stable, err := NewStores(Config{Raw: raw, Stall: &Stall{}, Fatal: func(error) { <-exit }})
+		noError(t, err)
+		calls := []func() error{
+			func() error { return logs.StoreLogs(entries(1, 1, 1)) }, // This call meets the error.
+			func() error { return logs.StoreLogs(entries(1, 1, 1)) },
+			func() error { return logs.GetLog(1, new(raft.Log)) },
+			func() error { return logs.Durable(1, nil) },
+			func() error { return stable.SetUint64([]byte(keyCurrentTerm), 2) },
+			func() error { return stable.SetUint64([]byte(keyVoteTerm), 2) },
+			func() error { return stable.SetTermAndVote(2, []byte("b")) },
+		}
+		returned := make(chan error, len(calls))
+		for _, call := range calls {
+			go func() { returned <- call() }()
+			time.Sleep(time.Second) // The clock would stop if a call waited for a mutex.
+		}
+		if len(returned) > 0 {
+			t.Errorf("%d calls returned before Fatal did, want none", len(returned))
+		}
+		close(exit)
+		for range calls {
+			if err := <-returned; !errors.Is(err, syscall.EIO) {
+				t.Errorf("after Fatal had returned, a call returned %v, want the disk's error", err)
+			}
+		}
+	})
+}

@@ -39,7 +39,8 @@ type Config struct {
 	// Stall records the writes to Raw that are in flight.
 	Stall *Stall
 	// Fatal is called once, with the first error that reveals damage or leaves the state of the disk unknown. It should
-	// exit the process. If it returns, all later calls to the stores fail with that error, which may make Raft panic.
+	// exit the process, and must not use the stores, whose calls block meanwhile. If it returns, they all fail with that
+	// error, which may make Raft panic.
 	Fatal func(error)
 	// CheckEntry, if not nil, validates every entry that is read from Raw, sent or received. It must verify the data
 	// of a command against a checksum in its first eight bytes, because the entry's own checksums cover no more of it.
