@@ -296,3 +296,16 @@ func heapBytes() int {
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
+
+// The watcher of a lock stops when its last waiter has left. A later waiter needs a new one, or no release would wake it.
+func TestAWaiterIsWokenAfterAllEarlierWaitersHaveLeft(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.acquire("a", exclusive)
+		f.acquire("b", exclusive)
+		f.mustRelease("a")
+		f.expect("a holds", "b holds")
+		f.acquire("c", exclusive)
+		f.mustRelease("b")
+		f.expect("c holds")
+	})
+}
