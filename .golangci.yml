@@ -94,6 +94,7 @@ linters:
             - holt/raftfsm/acl
             - holt/raftfsm/command
             - holt/raftfsm/guard
+            - holt/raftfsm/internal/simulation
             - holt/raftfsm/journal
             - holt/raftfsm/peer
             - holt/raftfsm/watch

@@ -230,3 +230,8 @@ func clearAll(t *testing.T, c *raftfsmtest.Cluster) {
 		mustPropose(t, c, l, ops...)
 	}
 }
+
+// allowSecondHistory waives the rules that two clusters on the same machines break, or a quorum that has lost its entries.
+func allowSecondHistory(c *raftfsmtest.Cluster) {
+	c.Waive(raftfsmtest.OneLeader, raftfsmtest.LogsMatch, raftfsmtest.CommitsStay, raftfsmtest.LeadersHaveCommits)
+}

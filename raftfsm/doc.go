@@ -23,5 +23,5 @@
 //	offline       changes to the data directory of a stopped member
 //	status        statistics and status reports
 //	upgrade       enabling new rules once all members support them
-//	raft          the logger and the transport for hashicorp/raft
+//	raft          the logger, the transport and the filters around hashicorp/raft
 package raftfsm

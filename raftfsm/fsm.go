@@ -125,6 +125,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.counts.applied(&f.batch, fired, f.machine.Fired())
 	f.meter.Applied(time.Since(begun))
 	f.outbox.pace.applied(f.outbox.waiting())
+	// The results must be delivered first. A batch can hold a proposal's entry and a later term's, and a proposal that is still
+	// pending when its term ends is taken back and applied again.
 	f.outbox.requeue(f.proposals.answerAll(f.answers, v.index))
 	clear(f.answers)
 	f.answers = f.answers[:0]

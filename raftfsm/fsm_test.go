@@ -91,6 +91,17 @@ func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 	}
 }
 
+// One batch holds a proposal's entry and the first entry of the next term. The proposal gets its result, and is not sent again.
+func TestAProposalThatIsAppliedWithTheEndOfItsTermIsNotRequeued(t *testing.T) {
+	f, n := newTestFSM()
+	p := startAll(t, n.proposals, 1)[0]
+	n.proposals.markSent([]*proposal{p}, attempt{term: 4})
+	f.ApplyBatch([]*raft.Log{entryOf(1, 4, 4, 10, p.body), entryOf(2, 5, 5, 10)})
+	if len(p.done) != 1 || len(n.outbox.queue) != 0 {
+		t.Errorf("the proposal has %d outcomes and the outbox holds %d, want 1 and 0", len(p.done), len(n.outbox.queue))
+	}
+}
+
 // Entries that never become durable on this member are not applied, and neither are later ones. Snapshot also fails
 // after the failed sync.
 func TestNothingIsAppliedBeforeTheDiskHasIt(t *testing.T) {

@@ -25,6 +25,7 @@ func corruptMembers(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
 	mustPropose(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "right"))
 	c.Converge()
+	c.Waive(raftfsmtest.LogsMatch)
 	for _, i := range members {
 		c.Crash(i)
 		if n := c.Forge(i, "right", fmt.Sprintf("wrong%d", i)[:5]); n != 1 {
@@ -145,6 +146,7 @@ func TestNoMemberStopsIfNoDigestHasAMajority(t *testing.T) {
 		c.Converge()
 		for _, i := range []int{(next + 1) % 3, (next + 2) % 3} {
 			c.Crash(i)
+			c.Waive(raftfsmtest.LogsMatch)
 			c.Forge(i, "right", fmt.Sprintf("wro%d!", i))
 			c.Start(i)
 		}
@@ -197,6 +199,7 @@ func TestASingleMemberStopsIfItsReplayedStateDiffers(t *testing.T) {
 		c.WaitReady()
 		wantUp(t, c, 0)
 		c.Crash(0)
+		c.Waive(raftfsmtest.LogsMatch)
 		if c.Forge(0, "right", "wrong") != 1 {
 			t.Fatal("Forge() did not alter exactly one log entry")
 		}

@@ -28,6 +28,7 @@ func loseCluster(t *testing.T, c *raftfsmtest.Cluster, members int) (oldVolume i
 		c.Crash(i)
 		c.Empty(i)
 	}
+	c.ForgetHistory()
 	return oldVolume
 }
 
@@ -118,6 +119,7 @@ func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
 			}
 		}
 
+		allowSecondHistory(c)
 		oldVolumes := crashVoters()
 		expect("during an outage", nil, command.CauseNoQuorum)
 		for i := range 3 {

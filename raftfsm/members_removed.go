@@ -83,7 +83,7 @@ func (n *Node) watchRemoval() {
 			if err != nil || n.isOutvoted() {
 				continue // The membership of another cluster says nothing about this one.
 			}
-			removed, otherAddr := n.askRemoved()
+			removed, otherAddr := n.judgeRemoval(n.askMemberships(n.others(), ""))
 			n.removed.Store(removed)
 			if otherAddr != "" {
 				address.Report(fmt.Errorf("the recorded address is %s", otherAddr))
@@ -122,15 +122,22 @@ func (n *Node) logSilentVoters() bool {
 	return true
 }
 
-// askRemoved asks all other members whether this one has been removed. One authoritative response is enough. otherAddr
-// is this member's address in a cluster that has a leader, if that differs from the address in its own log.
-func (n *Node) askRemoved() (removed bool, otherAddr string) {
+// membershipViews holds the responses of other members, by name.
+type membershipViews map[string]membershipResponse
+
+// askMemberships calls askMembership for several members, and returns the responses that arrive within askVotersTimeout.
+func (n *Node) askMemberships(all []server, addr string) membershipViews {
 	ctx, cancel := context.WithTimeout(n.ctx, askVotersTimeout)
 	defer cancel()
-	answers := askEach(n.others(), func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target(), "") })
+	return askEach(all, func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target(), addr) })
+}
+
+// judgeRemoval reports whether this member has been removed. One authoritative response is enough. otherAddr is this member's
+// address in a cluster that has a leader, if that differs from the address in its own log.
+func (n *Node) judgeRemoval(views membershipViews) (removed bool, otherAddr string) {
 	servers := n.servers()
 	self := indexOf(servers, n.cfg.Name)
-	for _, a := range answers {
+	for _, a := range views {
 		switch {
 		case a.Sure && !a.Member:
 			return true, ""

@@ -62,6 +62,7 @@ func (g *grownCluster) start(members ...int) {
 
 // restartEmpty restarts founders with empty disks and unchanged settings.
 func (g *grownCluster) restartEmpty(founders ...int) {
+	allowSecondHistory(g.Cluster)
 	g.crash(founders...)
 	for _, i := range founders {
 		g.Empty(i)

@@ -152,7 +152,8 @@ func (n *Node) watchSeat() {
 	defer tick.Stop()
 	for {
 		if addr, inDoubt := n.seatInDoubt(); inDoubt {
-			taken := n.findSeatHolder(addr)
+			views := n.askMemberships(n.others(), "")
+			taken := n.findSeatHolder(addr, views)
 			n.seatSearch.record(taken)
 			if taken != nil {
 				background.Track(n.log, background.Task{
@@ -162,6 +163,7 @@ func (n *Node) watchSeat() {
 				return
 			}
 			n.electOnlyVoter()
+			n.inviteDials(addr, views)
 		}
 		select {
 		case <-tick.C:
@@ -171,10 +173,27 @@ func (n *Node) watchSeat() {
 	}
 }
 
+// inviteDials asks the voters that have responded to dial the seat's address, unless one of them has a leader.
+//
+// A voter that has missed this member's addition or move does not dial that address by itself, so this process could not
+// campaign after a restart. The dial proves as much as any other, because it reaches only the process that holds the seat.
+func (n *Node) inviteDials(addr string, views membershipViews) {
+	for _, view := range views {
+		if view.Sure || view.Addr != "" {
+			return // The leader dials every member.
+		}
+	}
+	responded := slices.DeleteFunc(n.voters(), func(s server) bool {
+		_, ok := views[s.Name]
+		return !ok
+	})
+	n.askMemberships(responded, addr)
+}
+
 // findSeatHolder returns an error that wraps ErrSeatTaken if another process responds as this member. recorded is the address in
 // this member's own log, which may be out of date.
-func (n *Node) findSeatHolder(recorded string) error {
-	_, current := n.askRemoved()
+func (n *Node) findSeatHolder(recorded string, views membershipViews) error {
+	_, current := n.judgeRemoval(views)
 	addr := cmp.Or(current, recorded)
 	ctx, cancel := context.WithTimeout(n.ctx, peer.DialTimeout)
 	defer cancel()

@@ -11,6 +11,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // A machine that starts from a copy of a running member's disk cannot take that member's seat, which is its entry in
@@ -131,5 +132,58 @@ func TestCheckAddressFailsUnlessTheVotersReachTheMemberThere(t *testing.T) {
 		c.Cut(moved, (moved+1)%3)
 		c.Cut(moved, (moved+2)%3)
 		check("a firewall that blocks everything", addr, false)
+	})
+}
+
+// A voter is down while another moves. Later, only these two of three voters run, and the moved one has restarted. The other dials
+// its old address, but it must still be able to campaign.
+func TestAMovedMemberCampaignsBesideAVoterThatMissedItsMove(t *testing.T) {
+	tier.Slow(t)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitRules(c)
+		leader, followers := c.Leader(), c.Followers()
+		away, moved := followers[0], followers[1]
+		helpers := []int{join(t, c, leader, true), join(t, c, leader, true)}
+		for _, i := range helpers {
+			waitVoter(c, i)
+		}
+		c.Converge()
+		c.Crash(away)
+		c.Crash(moved)
+		c.Move(moved, "8")
+		c.Start(moved)
+		addMember(t, c, leader, c.Spec(moved, true))
+		waitVoter(c, moved)
+		for _, i := range helpers {
+			if err := removeMember(t, c, leader, i); err != nil {
+				t.Fatal(err)
+			}
+			c.Crash(i)
+		}
+		c.Crash(leader)
+		c.Restart(moved)
+		c.Start(away)
+		requireWrite(t, c, moved, recoveryLimit)
+	})
+}
+
+// A read index request can confirm the leader's term, but a copy of a member is no voter. Its request must not make a quorum with
+// a leader that is cut off, because the real member may be electing another one.
+func TestACopyDoesNotConfirmAnIsolatedLeader(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitRules(c)
+		c.Converge()
+		leader, original := c.Leader(), c.Followers()[0]
+		clone := c.Copy(original)
+		c.CopySettings(original, clone)
+		c.Start(clone)
+		time.Sleep(time.Second)
+		c.Isolate(leader)
+		if err := raftfsm.RequestReadIndex(t.Context(), c.Node(original), c.Node(leader)); err != nil {
+			t.Fatalf("the request of the member itself failed: %v", err)
+		}
+		if err := raftfsm.RequestReadIndex(t.Context(), c.Node(clone), c.Node(leader)); err == nil {
+			t.Error("the isolated leader gave the copy a read index, want an error")
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/raftfsm"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
@@ -113,6 +114,20 @@ func TestQueuedFramesOfABrokenConnectionAreNotAppliedTwice(t *testing.T) {
 		}
 		if len(times) != 60 {
 			t.Errorf("%d writes were applied, want 60", len(times))
+		}
+	})
+}
+
+// A leader keeps only the barriers of its current term. A delayed request from another term would replace them, and the commands
+// that they block would be proposed although their sender has sent them again.
+func TestALeaderGrantsBarriersOnlyInItsOwnTerm(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader := c.Node(c.Leader())
+		current := raftfsm.TermOf(leader)
+		for _, term := range []uint64{current - 1, current, current + 1} {
+			if err := raftfsm.RequestBarrier(t.Context(), leader, term); (err == nil) != (term == current) {
+				t.Errorf("in term %d, a request for a barrier in term %d returned %v", current, term, err)
+			}
 		}
 	})
 }

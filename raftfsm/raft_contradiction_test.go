@@ -41,6 +41,7 @@ func TestAContradictedMemberStops(t *testing.T) {
 					}
 				}
 				writeEntries(t, c, witness, 300)
+				allowSecondHistory(c)
 				c.Isolate(witness)
 				c.Crash(a)
 				c.Crash(b)

@@ -24,7 +24,7 @@ const (
 
 // memberTransport translates the addresses in the Raft configuration into the name and host:port that the dialer needs.
 // It also prevents a member that may not vote, or should not lead, from requesting votes, and silences a leader that has
-// resigned. It adds the lineage to a copy of each request, because the library reuses requests.
+// resigned or been deposed. It adds the lineage to a copy of each request, because the library reuses requests.
 type memberTransport struct {
 	*raft.NetworkTransport
 	node     *Node
@@ -51,6 +51,21 @@ func raftAddress(id raft.ServerID, at raft.ServerAddress) raft.ServerAddress {
 	return peer.RaftAddress(peer.Target{Name: string(id), Addr: parseAddress(at).Addr})
 }
 
+// checkTerm returns an error if this member must no longer send appends or snapshots as the leader of term.
+//
+// The library may build one more request after it has left the term, from a log or a snapshot that the next leader has
+// written. The receiver would then hold, and even apply, entries of a later term than its own. The member enters a term before
+// it stores any entry of it, so a request that was built before this check passes has none.
+func (d memberTransport) checkTerm(term uint64) error {
+	switch {
+	case d.node.health.leader.isSilentIn(term):
+		return errResigned
+	case d.node.currentTerm() > term:
+		return raft.ErrLeadershipLost
+	}
+	return nil
+}
+
 // AppendEntriesPipeline opens a pipeline to a member.
 func (d memberTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
 	return d.NetworkTransport.AppendEntriesPipeline(id, raftAddress(id, at))
@@ -58,8 +73,8 @@ func (d memberTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerA
 
 // AppendEntries sends log entries to a member.
 func (d memberTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if d.node.health.leader.isSilentIn(req.Term) {
-		return errResigned
+	if err := d.checkTerm(req.Term); err != nil {
+		return err
 	}
 	// The library stops a member's heartbeats only once the append to it has returned, which waits for this member's disk. If
 	// that hangs, a former leader would keep its follower from voting for another.
@@ -103,8 +118,8 @@ func (d memberTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 
 // InstallSnapshot sends a snapshot to a member.
 func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if d.node.health.leader.isSilentIn(req.Term) {
-		return errResigned
+	if err := d.checkTerm(req.Term); err != nil {
+		return err
 	}
 	req = new(*req)
 	req.RPCHeader = d.node.withLineage(req.RPCHeader)

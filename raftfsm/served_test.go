@@ -193,6 +193,7 @@ func (c *servedCluster) keepalive(h holder, i int, within time.Duration) (comman
 	if err != nil {
 		return command.Lease{}, err
 	}
+	c.Renewed(leases[0])
 	return leases[0], nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // A keepalive that starts after a session is closed reports it as closed. One that races with the close may report it
@@ -152,5 +153,32 @@ func TestASessionEndsOnce(t *testing.T) {
 		if len(ends) != 300 || reasons[znode.Expired] < 10 || reasons[znode.Closed] < 10 || reasons[znode.Killed] < 10 {
 			t.Errorf("%d sessions ended with reasons %v, want 300, and at least 10 for each reason", len(ends), reasons)
 		}
+	})
+}
+
+// The leader has a backlog of its own writes, so the expiry of an overdue session waits in its outbox until it is abandoned.
+// Meanwhile, a write of that session arrives through a follower and succeeds. It is an acknowledged renewal, so the session
+// must live for a full timeout from when it was sent.
+func TestAWriteDuringAnAbandonedExpiryRenewsItsSession(t *testing.T) {
+	tier.Slow(t)
+	const timeout = 30 * time.Second
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
+		leader, follower := c.Leader(), c.Followers()[0]
+		h := c.open(follower, timeout)
+		time.Sleep(timeout - 500*time.Millisecond)
+		for i := range c.Len() {
+			c.Disk(i).SlowAppends(120 * time.Millisecond)
+		}
+		var burst sync.WaitGroup
+		defer burst.Wait()
+		for k := range 14_000 {
+			burst.Go(func() {
+				_, _ = c.proposeOp(leader, 10*time.Second, znode.PutOp(path(fmt.Sprintf("/busy%d", k%10)), ""))
+			})
+		}
+		time.Sleep(time.Second)
+		sent := time.Now()
+		c.mustProposeAs(h, follower, ephemeral("/lock"))
+		c.wantEndBetween(h, sent.Add(timeout), sent.Add(3*timeout))
 	})
 }

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -164,7 +165,7 @@ func (n *Node) takeSnapshot(trailing uint64) {
 	case <-n.stop:
 		return
 	}
-	n.reloadConfig(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = trailing })
+	n.reloadConfig(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = cmp.Or(n.cfg.Simulation.TrailingLogs, trailing) })
 	n.snapshotNow()
 }
 

@@ -140,6 +140,7 @@ func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 			c.Converge()
 			if diverged {
 				c.Crash(2)
+				c.Waive(raftfsmtest.LogsMatch)
 				c.Forge(2, "right", "wrong")
 				c.Start(2)
 				c.WaitReady()

@@ -166,6 +166,7 @@ func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 			}
 
 			c.Empty(0) // The operator wipes the last member too.
+			c.ForgetHistory()
 			c.Start(0)
 			if s := c.Converge(); s.HasData() {
 				t.Errorf("after all %d members were wiped, the cluster has data at zxid %d, want an empty state", size, s.Zxid)

@@ -29,15 +29,53 @@ func (t *Transport) skipCompacted(req *raft.AppendEntriesRequest) *raft.AppendEn
 	return &rest
 }
 
-// acknowledgeApplied responds to a request to install a snapshot that ends at or before the applied index, and reports
-// whether it did. A request from any other term than the current one is left to the library, which changes terms.
-func (t *Transport) acknowledgeApplied(rpc raft.RPC) bool {
+// acknowledgeCovered responds to a request to install a snapshot that this member does not need, and reports whether it did.
+// The caller holds t.submitting.
+//
+// The library would install a snapshot even if the log has its last entry. It keeps the later entries, but replaces their
+// configuration with the snapshot's, and then counts votes by an outdated membership. Such a snapshot must never reach it.
+// The leader continues after the snapshot, and the member applies the entries from its own log.
+func (t *Transport) acknowledgeCovered(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)
-	if !ok || t.term == nil || req.Term != t.term() || req.LastLogIndex > t.applied() {
+	if !ok || t.term == nil {
 		return false
+	}
+	if !t.covers(req) {
+		// The library may still have to enter the request's term, or to store an earlier append. After that, only a later
+		// term can intervene, in which the library rejects the snapshot.
+		if err := t.awaitHeartbeat(req); err != nil {
+			return true // The Transport is closed, so the request is dropped.
+		}
+		if !t.covers(req) {
+			return false
+		}
 	}
 	_, err := io.Copy(io.Discard, rpc.Reader) // The sender reads the response only after it has written everything.
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: err == nil}, err)
 	return true
+}
+
+// covers reports whether this member is in the term of req, and has applied the snapshot's last entry or holds it durably.
+// The term is read first, because the leader of an earlier one may replace that entry.
+func (t *Transport) covers(req *raft.InstallSnapshotRequest) bool {
+	if req.Term != t.term() {
+		return false
+	}
+	return req.LastLogIndex <= t.applied() || t.logs != nil && t.logs.holds(req.LastLogIndex, req.LastLogTerm, t.closing)
+}
+
+// awaitHeartbeat passes the library a heartbeat from the sender of req, and waits until its main loop has processed it.
+func (t *Transport) awaitHeartbeat(req *raft.InstallSnapshotRequest) error {
+	heartbeat := withSenderIdentity(&raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term})
+	processed := make(chan raft.RPCResponse, 1)
+	if err := t.deliver(raft.RPC{Command: heartbeat, RespChan: processed}); err != nil {
+		return err
+	}
+	select {
+	case <-processed:
+		return nil
+	case <-t.closing:
+		return raft.ErrTransportShutdown
+	}
 }

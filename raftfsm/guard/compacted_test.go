@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -58,23 +59,25 @@ func TestAppendSkipsEntriesThatTheSnapshotCovers(t *testing.T) {
 	}
 }
 
-// The transport itself acknowledges a snapshot of the current term that ends at or before the applied index. It does not
-// acknowledge one with a later index or from another term.
+// The transport itself acknowledges a snapshot of the current term whose last entry it has applied or holds, and needs no main loop
+// for that. It does not acknowledge any other.
 func TestSnapshotOfAppliedEntriesIsAcknowledgedWithoutInstalling(t *testing.T) {
 	for name, tt := range map[string]struct {
-		term, index  uint64
-		acknowledged bool
+		term, index, lastTerm uint64
+		acknowledged          bool
 	}{
-		"older than the local snapshot": {3, 10, true},
-		"at the applied index":          {3, 25, true},
-		"beyond the applied index":      {3, 26, false},
-		"from a deposed leader":         {2, 10, false},
-		"from a newer term":             {4, 10, false},
+		"older than the local snapshot": {3, 10, 1, true},
+		"at the applied index":          {3, 25, 1, true},
+		"within the log":                {3, 30, 1, true},
+		"in conflict with the log":      {3, 26, 2, false},
+		"beyond the log":                {3, 31, 1, false},
+		"from a deposed leader":         {2, 10, 1, false},
+		"from a newer term":             {4, 10, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, leader := followerAt(t, 20, 25)
-				req := &raft.InstallSnapshotRequest{Term: tt.term, LastLogIndex: tt.index}
+				req := &raft.InstallSnapshotRequest{Term: tt.term, LastLogIndex: tt.index, LastLogTerm: tt.lastTerm}
 				var resp raft.InstallSnapshotResponse
 				// A request that is passed on to the library times out.
 				err := leader.InstallSnapshot("follower", "follower", req, &resp, bytes.NewReader([]byte("state")))
@@ -84,4 +87,90 @@ func TestSnapshotOfAppliedEntriesIsAcknowledgedWithoutInstalling(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A follower's log has entry 3 and a configuration after it, when a snapshot that ends with entry 3 arrives. The follower must keep
+// that configuration. Without the guard, the library replaces it with the snapshot's. A snapshot with another last entry is installed.
+func TestSnapshotThatTheLogCoversLeavesTheConfiguration(t *testing.T) {
+	larger := raft.Configuration{Servers: append(bareServers.Clone().Servers, raft.Server{ID: "d", Address: "d"})}
+	for name, tt := range map[string]struct {
+		unguarded, overtakes bool
+		term, lastTerm       uint64
+		wantInstalled        bool
+	}{
+		"in the same term":               {term: 2, lastTerm: 1},
+		"as the first request of a term": {term: 3, lastTerm: 1},
+		"while the append is stored":     {term: 2, lastTerm: 1, overtakes: true},
+		"with another last entry":        {term: 2, lastTerm: 2, wantInstalled: true},
+		"without the guard":              {term: 2, lastTerm: 1, wantInstalled: true, unguarded: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := &spyStore{InmemStore: raft.NewInmemStore()}
+				m := newMember(t, "a", bareServers.Servers, memberOptions{guarded: !tt.unguarded, raw: store, trailing: 10})
+				defer m.stop(t)
+				_, leader := raft.NewInmemTransport("b")
+				leader.Connect("a", m.inmem)
+				store.intercept(func(string) error {
+					time.Sleep(10 * time.Millisecond)
+					return nil
+				})
+				go func() {
+					change := &raft.Log{Index: 4, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(larger)}
+					req := &raft.AppendEntriesRequest{
+						RPCHeader: bareHeader("b", "b"), Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: append(entries(2, 3, 1), change),
+					}
+					if err := leader.AppendEntries("a", "a", req, new(raft.AppendEntriesResponse)); err != nil {
+						t.Errorf("AppendEntries() = %v, want nil", err)
+					}
+				}()
+				time.Sleep(15 * time.Millisecond) // The term has been stored, and the entries have not.
+				if !tt.overtakes {
+					time.Sleep(10 * time.Millisecond)
+				}
+
+				req := &raft.InstallSnapshotRequest{
+					RPCHeader: bareHeader("b", "b"), SnapshotVersion: 1, Term: tt.term, LastLogIndex: 3, LastLogTerm: tt.lastTerm,
+					Configuration: raft.EncodeConfiguration(bareServers), ConfigurationIndex: 1,
+				}
+				var resp raft.InstallSnapshotResponse
+				if err := leader.InstallSnapshot("a", "a", req, &resp, &bytes.Buffer{}); err != nil || !resp.Success || m.raft.CurrentTerm() != tt.term {
+					t.Fatalf("InstallSnapshot() = %+v, %v in term %d, want success in term %d", resp, err, m.raft.CurrentTerm(), tt.term)
+				}
+				want := larger
+				if tt.wantInstalled {
+					want = bareServers
+				}
+				_, restores := m.fsm.seen()
+				if got := m.raft.GetConfiguration().Configuration(); len(got.Servers) != len(want.Servers) || (restores > 0) != tt.wantInstalled {
+					t.Errorf("after %d restores, the configuration is %v, want %v", restores, got, want)
+				}
+			})
+		})
+	}
+}
+
+// slowSyncStore makes entries readable before their append returns, as the journal does.
+type slowSyncStore struct{ *raft.InmemStore }
+
+func (s slowSyncStore) StoreLogs(entries []*raft.Log) error {
+	defer time.Sleep(time.Second)
+	return s.InmemStore.StoreLogs(entries)
+}
+
+func TestAnEntryCoversASnapshotOnlyOnceItIsDurable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs := guardStores(t, Config{Raw: slowSyncStore{raft.NewInmemStore()}}).Logs
+		noError(t, logs.StoreLogs(entries(1, 2, 1)))
+		stored := make(chan error)
+		go func() { stored <- logs.StoreLogs(entries(3, 4, 1)) }()
+		synctest.Wait()
+		if earlier, unsynced := logs.holds(2, 1, nil), logs.holds(3, 1, nil); !earlier || unsynced {
+			t.Errorf("during an append, holds() = %t for an earlier entry and %t for a new one, want true and false", earlier, unsynced)
+		}
+		noError(t, <-stored)
+		if !logs.holds(3, 1, nil) {
+			t.Error("after the append, holds() = false for its entry, want true")
+		}
+	})
 }

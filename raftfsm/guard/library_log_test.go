@@ -193,7 +193,7 @@ func TestLibraryStoresNoEntryThatItRefusedToEnqueue(t *testing.T) {
 }
 
 // The Raft library restores a snapshot at index 2 although it has committed up to index 5, and its applied index becomes
-// 2. Snaps and acknowledgeApplied therefore keep such a snapshot from the library.
+// 2. Snaps and acknowledgeCovered therefore keep such a snapshot from the library.
 func TestLibraryInstallsASnapshotThatIsOlderThanItsState(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 5, 1), LeaderCommitIndex: 5})

@@ -24,6 +24,7 @@ type Logs struct {
 	disk  *disk // the layer underneath store
 
 	snapshotIndex atomic.Uint64 // last index of the newest durable snapshot, or 0; written under mu
+	appending     atomic.Uint64 // first index of the append that StoreLogs is storing, or 0
 
 	mu    sync.Mutex // guards index and term
 	index uint64     // index of the newest snapshot that did not match the log, or 0
@@ -152,7 +153,26 @@ func (l *Logs) Durable(index uint64, stop <-chan struct{}) error {
 
 // StoreLogs adds checksums to entries and appends them atomically. They are durable when it returns, unless StoreEarly applies. In that case, use
 // Durable to wait for them.
-func (l *Logs) StoreLogs(entries []*raft.Log) error { return l.store.StoreLogs(withChecksums(entries)) }
+func (l *Logs) StoreLogs(entries []*raft.Log) error {
+	if len(entries) > 0 {
+		l.appending.Store(entries[0].Index)
+		defer l.appending.Store(0)
+	}
+	return l.store.StoreLogs(withChecksums(entries))
+}
+
+// holds reports whether the log has a durable entry with the given index and term. It waits for the sync of an early append.
+// An entry of any other unfinished append may already be readable, but does not count.
+func (l *Logs) holds(index, term uint64, stop <-chan struct{}) bool {
+	var e raft.Log
+	if l.store.GetLog(index, &e) != nil || e.Term != term {
+		return false
+	}
+	if first := l.appending.Load(); first != 0 && first <= index {
+		return false
+	}
+	return l.Durable(index, stop) == nil
+}
 
 // DeleteRange deletes the entries from lo to hi, inclusive, on behalf of Raft. Deletions by Boundary bypass this
 // method.

@@ -6,6 +6,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// Sponsored replaces an incoming request whose candidate the library should consider, although it is not a voter in the local
+// configuration.
+//
+// Raft does not require a voter to know the candidate, whose log may hold a later configuration. The library does, and uses
+// the ID of a request for nothing else. It therefore receives the sponsor's ID. The vote is still stored under the candidate's
+// own address and name.
+type Sponsored struct {
+	Request any           // a *raft.RequestVoteRequest or a *raft.RequestPreVoteRequest
+	Sponsor raft.ServerID // any voter of the local configuration
+}
+
 // withSenderIdentity returns a copy of an incoming request in which the sender's address is followed by a space and
 // the sender's name.
 //
@@ -20,6 +31,15 @@ import (
 // The address that raft.Raft.LeaderWithID returns on a follower has the same form. Nothing changes on the wire.
 func withSenderIdentity(request any) any {
 	switch r := request.(type) {
+	case Sponsored:
+		named := withSenderIdentity(r.Request)
+		switch named := named.(type) {
+		case *raft.RequestVoteRequest:
+			named.ID = []byte(r.Sponsor)
+		case *raft.RequestPreVoteRequest:
+			named.ID = []byte(r.Sponsor)
+		}
+		return named
 	case *raft.AppendEntriesRequest:
 		named := *r
 		named.Addr = senderIdentity(r.RPCHeader)

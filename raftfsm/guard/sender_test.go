@@ -59,3 +59,42 @@ func TestVoteStoredUnderABareAddressIsNotGrantedAgain(t *testing.T) {
 		}
 	})
 }
+
+// The library considers an unknown candidate only with a sponsor. The vote is the candidate's own: neither the sponsor nor another
+// candidate with the same sponsor gets it in that term, even at the same address.
+func TestASponsoredCandidateGetsAVoteUnderItsOwnName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, "a", bareServers.Servers, memberOptions{guarded: true})
+		defer m.stop(t)
+		grants := func(request any) bool {
+			responses := make(chan raft.RPCResponse, 1)
+			noError(t, m.guard.Submit(raft.RPC{Command: request, RespChan: responses}))
+			response := (<-responses).Response
+			if preVote, ok := response.(*raft.RequestPreVoteResponse); ok {
+				return preVote.Granted
+			}
+			return response.(*raft.RequestVoteResponse).Granted
+		}
+		preVote := &raft.RequestPreVoteRequest{RPCHeader: bareHeader("d", "host:7"), Term: 6, LastLogTerm: 5}
+		vote := func(name string) any {
+			return &raft.RequestVoteRequest{RPCHeader: bareHeader(name, "host:7"), Term: 6, LastLogTerm: 5}
+		}
+		for _, step := range []struct {
+			name    string
+			request any
+			want    bool
+		}{
+			{"a pre-vote without a sponsor", preVote, false},
+			{"a vote without a sponsor", vote("d"), false},
+			{"a sponsored pre-vote", Sponsored{preVote, "b"}, true},
+			{"a sponsored vote", Sponsored{vote("d"), "b"}, true},
+			{"the same vote with another sponsor", Sponsored{vote("d"), "c"}, true},
+			{"a vote for another sponsored candidate", Sponsored{vote("e"), "b"}, false},
+			{"a vote for the sponsor", vote("b"), false},
+		} {
+			if got := grants(step.request); got != step.want {
+				t.Errorf("%s: granted = %t, want %t", step.name, got, step.want)
+			}
+		}
+	})
+}

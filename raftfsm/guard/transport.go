@@ -100,8 +100,9 @@ func (c TransportConfig) Validate() error {
 // entries that it should have deleted. Transport caps the commit index of an append at the append's last entry, and it
 // keeps the leader from stepping back when a follower fails to store entries.
 //
-// The library also identifies candidates by address (see withSenderIdentity), and it cannot repeat entries that a
-// follower has already compacted (see skipCompacted).
+// The library also identifies candidates by address (see withSenderIdentity), ignores those that it does not know (see
+// Sponsored), cannot repeat entries that a follower has already compacted (see skipCompacted), and installs snapshots
+// that the log covers (see acknowledgeCovered).
 //
 // Finally, Transport lets a member send RPCs to its own Raft instance; see Inject.
 type Transport struct {
@@ -195,7 +196,7 @@ func (t *Transport) Submit(rpc raft.RPC) error {
 		rpc.Respond(&raft.AppendEntriesResponse{}, err)
 		return nil
 	}
-	if t.acknowledgeApplied(rpc) {
+	if t.acknowledgeCovered(rpc) {
 		return nil
 	}
 	if rpc.Reader != nil && t.receiving != nil {

@@ -7,6 +7,8 @@
 // writes are not. A power loss also discards unsynced writes. Raft's own timers are random. A test that needs a
 // repeatable schedule of faults derives it from a seed.
 //
+// Every Cluster checks the rules of Raft and of the lease while it runs; see Rule.
+//
 // The package does not model disks that return wrong data or networks that reorder it. Package guard has the tests for
 // damaged disks.
 package raftfsmtest
@@ -31,8 +33,10 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/guard/guardtest"
+	"holt/raftfsm/internal/simulation"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/peer/peertest"
+	"holt/raftfsm/znode"
 	"holt/tests/testutil"
 )
 
@@ -62,6 +66,10 @@ type Cluster struct {
 	logs    *tailBuffer
 	logger  *slog.Logger
 	tasks   *background.List
+
+	verdicts verdicts
+	raft     *raftRecord
+	leases   leaseRecord
 }
 
 // host is a simulated machine. Its disk outlives its process.
@@ -70,6 +78,7 @@ type host struct {
 	disk        *Disk
 	snaps       *guardtest.Snapshots
 	up          atomic.Pointer[process] // nil while it is down
+	last        atomic.Pointer[process] // the latest process that has been up, or nil
 	fatal       atomic.Pointer[error]   // the first fatal error since the process started
 	index       int
 	clockOffset atomic.Int64 // see SetClockOffset
@@ -90,10 +99,20 @@ func (h *host) machine() string {
 
 // process is one run of a member on a host, from its start until it stops or crashes.
 type process struct {
+	host       *host
 	node       *raftfsm.Node
 	disk       *mounted
 	attachment Attachment
-	dead       atomic.Bool // set when it crashes
+	exit       sync.Once     // disconnects it
+	dead       atomic.Bool   // set when it crashes
+	closed     chan struct{} // closed once its goroutines have ended
+}
+
+// awaitExit waits until the goroutines of a member that is down have ended. They could otherwise write to its disk.
+func (h *host) awaitExit() {
+	if p := h.last.Load(); p != nil {
+		<-p.closed
+	}
 }
 
 // New starts a cluster and stops it when the test ends. It must be called in a synctest bubble.
@@ -120,6 +139,9 @@ func NewStopped(t testing.TB, cfg Config) *Cluster {
 		t.Fatalf("the cluster has %d members, but the limit is %d", all, MaxMembers)
 	}
 	c := &Cluster{t: t, cfg: cfg, net: peertest.New(), logs: &tailBuffer{}}
+	c.verdicts.t = t
+	c.raft = newRaftRecord(&c.verdicts)
+	c.leases = leaseRecord{verdicts: &c.verdicts, promises: make(map[znode.Owner]*promise)}
 	c.net.DeadAfter = peer.UserTimeout
 	c.SetNetwork(cfg.Network)
 	level := slog.LevelWarn
@@ -202,10 +224,12 @@ func (c *Cluster) TryStart(i int) error {
 	if h.up.Load() != nil {
 		c.t.Fatalf("%s is already running", h.name)
 	}
+	h.awaitExit()
 	p, err := c.open(h)
 	if err != nil {
 		return err
 	}
+	h.last.Store(p)
 	h.up.Store(p)
 	if h.fatal.Load() != nil { // the member hit a fatal error during startup
 		c.crash(h)
@@ -216,25 +240,25 @@ func (c *Cluster) TryStart(i int) error {
 // open performs the startup of a member's process.
 func (c *Cluster) open(h *host) (_ *process, err error) {
 	h.fatal.Store(nil)
-	disk, err := h.disk.mount(func(err error) { c.die(h, err) })
-	if err != nil {
+	p := &process{host: h, closed: make(chan struct{})}
+	fatal := func(err error) { c.die(p, err) }
+	if p.disk, err = h.disk.mount(fatal); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, disk.Close())
+			err = errors.Join(err, p.disk.Close())
 		}
 	}()
-	p := &process{disk: disk}
+	observer := &raftObserver{raftRecord: c.raft, process: p, name: h.name, snaps: h.snaps}
 	stall := &guard.Stall{}
 	logs, stable, err := guard.NewStores(guard.Config{
-		Raw: disk, Stall: stall, CheckEntry: checkEntry, CacheEntries: 64,
-		Fatal: func(err error) { c.die(h, err) },
+		Raw: observedLog{p.disk, observer}, Stall: stall, CheckEntry: checkEntry, CacheEntries: 64, Fatal: fatal,
 	})
 	if err != nil {
 		return nil, err
 	}
-	snaps, err := guard.NewSnaps(h.snaps, logs)
+	snaps, err := guard.NewSnaps(observedSnaps{h.snaps, observer}, logs)
 	if err != nil {
 		return nil, err
 	}
@@ -255,19 +279,24 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	if p.attachment.Cluster != "" {
 		mux.SetCluster(p.attachment.Cluster)
 	}
+	sessions := p.attachment.Sessions
+	if sessions != nil {
+		sessions = observedSessions{sessions, &c.leases, p}
+	}
 	p.node, err = raftfsm.Open(raftfsm.Config{
-		Watchers: p.attachment.Watchers, Sessions: p.attachment.Sessions, Now: h.clock(p.attachment.Now), Streams: p.attachment.Streams,
+		Watchers: p.attachment.Watchers, Sessions: sessions, Now: h.clock(p.attachment.Now), Streams: p.attachment.Streams,
 		Version: cmp.Or(p.attachment.Version, "of "+h.name), Inspect: p.attachment.Inspect, Elected: p.attachment.Elected,
 		Reconfigured: p.attachment.Reconfigured,
 		Name:         h.name, Members: c.members, Joined: h.joined, RaftAdvertise: cmp.Or(h.advertised, h.addr), Mux: mux, Logger: c.logger,
 		Storage: &raftfsm.Storage{
-			Logs: logs, Stable: processStable{stable, p}, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder,
+			Logs: logs, Stable: processStable{stable, observer}, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder,
 			Shrink: logs.Shrink, TrialWrite: h.disk.trialWrite,
 		},
 		Heartbeat: cmp.Or(p.attachment.Heartbeat, c.cfg.Heartbeat), MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve, HoldUpgrade: p.attachment.HoldUpgrade, AwaitData: p.attachment.AwaitData,
 		AwaitImport: p.attachment.AwaitImport, HasSeed: p.attachment.HasSeed, Listen: p.attachment.Listen,
-		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Capacity: p.attachment.Capacity, Fatal: func(err error) { c.die(h, err) },
+		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Capacity: p.attachment.Capacity, Fatal: fatal,
+		Meter: observer, Simulation: simulation.Hooks{Started: observer.started, TrailingLogs: c.cfg.TrailingLogs},
 	})
 	if err != nil {
 		return nil, errors.Join(err, mux.Close())
@@ -280,6 +309,7 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 
 // close closes the attachment, the node and the disk, in that order.
 func (p *process) close() error {
+	defer close(p.closed)
 	if p.attachment.Closed != nil {
 		p.attachment.Closed()
 	}
@@ -306,7 +336,7 @@ func (c *Cluster) Stop(i int) {
 	if err := p.node.HandOver(ctx); err != nil {
 		c.t.Logf("%s could not transfer leadership: %v", h.name, err)
 	}
-	if err := p.close(); err != nil {
+	if err := p.close(); err != nil && !p.dead.Load() {
 		c.t.Errorf("closing %s: %v", h.name, err)
 	}
 }
@@ -323,50 +353,72 @@ func (c *Cluster) LosePower(i int) {
 }
 
 func (c *Cluster) crash(h *host) {
-	p := h.up.Swap(nil)
-	if p == nil {
-		return
+	if p := h.up.Swap(nil); p != nil {
+		p.exit.Do(func() { c.disconnect(p) })
+		_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
 	}
-	// The network must fail before the disk freezes. Any write that still reaches the disk then counts as made just
-	// before the crash, and the process cannot acknowledge a later write that it wrongly believes to be stored.
+	h.awaitExit()
+}
+
+// disconnect takes the network and the disk from a process, so that its remaining goroutines have no effect.
+//
+// The network must fail before the disk freezes. Any write that still reaches the disk then counts as made just
+// before the crash, and the process cannot acknowledge a later write that it wrongly believes to be stored.
+func (c *Cluster) disconnect(p *process) {
 	p.dead.Store(true)
-	c.net.Kill(h.machine())
-	c.net.SetPaused(h.machine(), false)
-	h.disk.freeze()
-	_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
+	c.net.Kill(p.host.machine())
+	c.net.SetPaused(p.host.machine(), false)
+	p.host.disk.freeze()
 }
 
-// die records a fatal error of a member or its storage and crashes the member, as the real process would exit.
-func (c *Cluster) die(h *host, err error) {
-	if h.fatal.CompareAndSwap(nil, &err) {
-		c.dying.Go(func() { c.crash(h) })
-	}
+// die records a fatal error of a member or its storage, unless the process has already crashed. When die returns, the process
+// has no effect any more, as if it had exited.
+func (c *Cluster) die(p *process, err error) {
+	p.exit.Do(func() {
+		p.host.fatal.Store(&err)
+		c.disconnect(p)
+		c.dying.Go(func() {
+			if p.host.up.CompareAndSwap(p, nil) {
+				_ = p.close()
+			}
+		})
+	})
 }
 
-// processStable is the stable store of a process. A real process exits on a fatal error, but the goroutines of a simulated one
-// run on for a moment, and Raft panics if it cannot store a term. The store therefore hides that failure from a dead process.
+// processStable is the stable store of a process. It reports terms and votes to the observer.
+//
+// A real process exits on a fatal error, but the goroutines of a simulated one run on for a moment, and Raft panics if it cannot
+// store a term. The store therefore hides that failure from a dead process.
 type processStable struct {
 	*guard.Stable
-	process *process
+	observer *raftObserver
 }
 
 // SetUint64 stores a number, such as the term.
 func (s processStable) SetUint64(key []byte, val uint64) error {
+	defer s.observer.termStored()
 	return s.unlessDead(s.Stable.SetUint64(key, val))
 }
 
-// SetTermAndVote stores a term and the vote in it.
+// SetTermAndVote stores a term and the vote that is expected in it.
 func (s processStable) SetTermAndVote(term uint64, candidate []byte) error {
+	defer s.observer.termStored()
 	return s.unlessDead(s.Stable.SetTermAndVote(term, candidate))
+}
+
+// Set stores a value, such as the candidate of a vote.
+func (s processStable) Set(key, val []byte) error {
+	err := s.Stable.Set(key, val)
+	if err == nil && string(key) == keyVoteCandidate {
+		term, _ := s.GetUint64([]byte(keyVoteTerm))
+		s.observer.voted(term, string(val))
+	}
+	return err
 }
 
 // unlessDead returns err, or nil if the process has lost its network and disk, so that other members cannot see the result.
 func (s processStable) unlessDead(err error) error {
-	if err == nil {
-		return nil
-	}
-	time.Sleep(time.Nanosecond) // The clock advances only once a crash in progress has disconnected the process.
-	if s.process.dead.Load() {
+	if s.observer.process.dead.Load() {
 		return nil
 	}
 	return err

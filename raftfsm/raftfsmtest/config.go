@@ -18,6 +18,8 @@ type Config struct {
 	DiskReserve   uint64
 	Heartbeat     time.Duration
 	MaxStall      time.Duration
+	// TrailingLogs, unless it is zero, is the number of entries that a member keeps after a snapshot.
+	TrailingLogs uint64
 	// DigestEvery is passed to raftfsm.Config. Zero disables digests.
 	DigestEvery time.Duration
 	// JournalBytes is the size of each journal. The default of 64 KiB is small enough to be reused many times in a

@@ -65,6 +65,7 @@ func (c *Cluster) logStore(i int) raft.LogStore {
 	if p := h.up.Load(); p != nil {
 		return p.disk
 	}
+	h.awaitExit()
 	m, err := h.disk.mount(func(error) {})
 	if err == nil {
 		err = m.Close()

@@ -557,6 +557,18 @@ var faults = map[string][]mutation{
 		test: "TestStateAtWaitsForItsZxid",
 	}},
 	"Writes": {{
+		name: "proposals are taken back before results are delivered",
+		pkg:  "raftfsm",
+		old:  "\tf.outbox.requeue(f.proposals.answerAll(",
+		new:  "\tif v.term > old.term {\n\t\tf.outbox.requeue(f.proposals.takeBackBefore(v.term))\n\t}\n\tf.outbox.requeue(f.proposals.answerAll(",
+		test: "TestAProposalThatIsAppliedWithTheEndOfItsTermIsNotRequeued",
+	}, {
+		name: "a barrier of another term is granted",
+		pkg:  "raftfsm",
+		old:  "!r.leads || r.term != req.term || !o.barriers.add(req)",
+		new:  "!r.leads || !o.barriers.add(req)",
+		test: "TestALeaderGrantsBarriersOnlyInItsOwnTerm",
+	}, {
 		name: "a rejected transaction is not rolled back",
 		pkg:  "raftfsm/znode",
 		old:  "m.redactResult(&r.Ops[i])\n\t\t\tm.rollBack()",
@@ -583,8 +595,8 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a vote is stored for a log that is one entry short",
 		pkg:  "raftfsm",
-		old:  "req.LastLogIndex < index",
-		new:  "req.LastLogIndex+1 < index",
+		old:  "cmp.Compare(lastIndex, index)",
+		new:  "cmp.Compare(lastIndex+1, index)",
 		test: "TestPredictedVotesAreThoseThatTheLibraryGrants",
 	}, {
 		name: "a member ignores a leader that contradicts its applied entries",
@@ -645,6 +657,12 @@ var faults = map[string][]mutation{
 		testPkg: "httpapi",
 	}},
 	"Reads": {{
+		name: "a process without a seat confirms a read",
+		pkg:  "raftfsm",
+		old:  "seat, held := n.seat()\n\tif !held {",
+		new:  "seat, held := n.seat()\n\tif !held && false {",
+		test: "TestACopyDoesNotConfirmAnIsolatedLeader",
+	}, {
 		name: "a shared page is older than the change",
 		pkg:  "httpapi",
 		old:  " && last.zxid >= since",
@@ -764,6 +782,12 @@ var faults = map[string][]mutation{
 		test: "TestLoad",
 	}},
 	"Sessions": {{
+		name: "a write during an expiry is no renewal",
+		pkg:  "sessions",
+		old:  "l.renewed = max(l.renewed, now)\n\t\tcase",
+		new:  "t.renew(l, now)\n\t\tcase",
+		test: "TestWriteDuringAnExpiryHoldsForAFullTimeout",
+	}, {
 		name: "the end of a wait renews the session",
 		pkg:  "httpapi",
 		old:  "req.caller.Waited = true",
@@ -967,6 +991,12 @@ var faults = map[string][]mutation{
 		testPkg: "cmd/holt",
 	}},
 	"Locks": {{
+		name: "the stopped watcher of a lock is kept",
+		pkg:  "httpapi/internal/locks",
+		old:  "delete(t.watchers, lw.lock)\n\t\tclose(lw.done)",
+		new:  "",
+		test: "TestAWaiterIsWokenAfterAllEarlierWaitersHaveLeft",
+	}, {
 		name: "a wait that times out grants the lock",
 		pkg:  "httpapi/internal/locks",
 		old:  "return lw.err",
@@ -2087,6 +2117,61 @@ var faults = map[string][]mutation{
 		test: "TestEvictionQueueMatchesASortedSet",
 	}},
 	"Members": {{
+		name:    "a snapshot that the log covers is installed",
+		pkg:     "raftfsm/guard",
+		old:     " || t.logs != nil && t.logs.holds(req.LastLogIndex, req.LastLogTerm, t.closing)",
+		new:     "",
+		test:    "TestASnapshotDoesNotHideLaterChangesOfMembership",
+		testPkg: "raftfsm",
+	}, {
+		name: "a snapshot is judged before the library is idle in its term",
+		pkg:  "raftfsm/guard",
+		old:  "if !t.covers(req) {\n\t\t\treturn false",
+		new:  "if true {\n\t\t\treturn false",
+		test: "TestSnapshotThatTheLogCoversLeavesTheConfiguration",
+	}, {
+		name: "an unsynced entry covers a snapshot",
+		pkg:  "raftfsm/guard",
+		old:  "first != 0 && first <= index",
+		new:  "first != 0 && false",
+		test: "TestAnEntryCoversASnapshotOnlyOnceItIsDurable",
+	}, {
+		name: "an unknown candidate is ignored",
+		pkg:  "raftfsm",
+		old:  "rpc.Command = admitted",
+		new:  "_ = admitted",
+		test: "TestAVoterThatMissedAChangeOfMembershipHelpsToElectALeader",
+	}, {
+		name: "a restarted candidate waits to be dialed",
+		pkg:  "raftfsm",
+		old:  "\t\t\tn.inviteDials(addr, views)\n",
+		new:  "",
+		test: "TestAMovedMemberCampaignsBesideAVoterThatMissedItsMove",
+	}, {
+		name: "a member without a lineage considers an unknown candidate",
+		pkg:  "raftfsm",
+		old:  "n.currentTerm() == 0 || n.lineage() == 0",
+		new:  "n.currentTerm() == 0",
+		test: "TestEmptyFoundersElectNoOldMember",
+	}, {
+		name: "an unknown candidate that is behind is considered",
+		pkg:  "raftfsm",
+		old:  " || n.compareWithLog(lastTerm, lastIndex) <= 0",
+		new:  " || lastTerm+lastIndex == 0",
+		test: "TestOnlyAnUnknownCandidateWithALaterLogIsSponsored",
+	}, {
+		name: "a deposed leader sends under its old term",
+		pkg:  "raftfsm",
+		old:  "case d.node.currentTerm() > term:",
+		new:  "case false:",
+		test: "TestADeposedLeaderSendsNoDataOfItsSuccessor",
+	}, {
+		name: "a fatal disk error reaches Raft before the exit",
+		pkg:  "raftfsm/guard",
+		old:  "\t<-f.reported\n",
+		new:  "",
+		test: "TestNoCallReturnsAFatalErrorWhileItIsBeingReported",
+	}, {
 		name: "a transfer succeeds whichever member wins",
 		pkg:  "raftfsm",
 		old:  "case completesTransfer(winner, before.leader, to):",
