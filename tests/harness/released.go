@@ -31,8 +31,10 @@ const (
 	Release16Commit = "96368e61"
 	// Release17Commit is the commit of release 0.17.0.
 	Release17Commit = "5f957d60"
+	// Release18Commit is the commit of release 0.18.0.
+	Release18Commit = "ff35ca94"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "ff35ca94"
+	PreviousCommit = "264f252e"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -71,6 +73,9 @@ func BuildRelease16() (*Binary, error) { return buildCommit(Release16Commit, "HO
 
 // BuildRelease17 is like BuildReleased for Release17Commit and the variable HOLT_TEST_RELEASE17.
 func BuildRelease17() (*Binary, error) { return buildCommit(Release17Commit, "HOLT_TEST_RELEASE17") }
+
+// BuildRelease18 is like BuildReleased for Release18Commit and the variable HOLT_TEST_RELEASE18.
+func BuildRelease18() (*Binary, error) { return buildCommit(Release18Commit, "HOLT_TEST_RELEASE18") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

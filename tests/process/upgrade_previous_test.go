@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os/exec"
@@ -242,6 +243,68 @@ func readDuringUpgradeAndBack(t *testing.T, build func() (*harness.Binary, error
 		}
 	}
 	c.awaitComparison(c.Members...)
+}
+
+// One member runs another release than the rest, and is down while a voter is replaced and the log is compacted. It catches up by
+// snapshot, and the cluster survives its leader. If that member runs this release, it need not return before the leader is killed,
+// because it votes for the new member although it does not know it.
+func TestAMixedClusterReplacesAMemberAndSurvivesItsLeader(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	for name, awayIsNew := range map[string]bool{"the previous release leads": true, "this release leads": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newMixedCluster(t, harness.BuildPrevious, maps.Clone(smallSnapshots))
+			leader, retired, away := c.Members[0], c.Members[1], c.Members[2]
+			added := c.NewJoiner(bin, "d", harness.Env{"HOLT_SUPER": rootDigest})
+			start := func(m *harness.Member) {
+				binary := c.previous
+				if (m == away) == awayIsNew {
+					binary = bin
+				}
+				m.StartAs(nil, binary.Path, "serve")
+			}
+			for _, m := range c.Members {
+				start(m)
+			}
+			c.lead(leader)
+			harness.Eventually(t, harness.SettleTime, "the cluster has its version", func() bool { return c.stateFormat(away) == 10 })
+			away.Kill()
+			writeUntilLogIsCompacted(t, leader)
+			start(added)
+			c.Votes(harness.SettleTime, added)
+			c.mustSend(leader, "DELETE", "/v1/cluster/members/"+retired.Name, "")
+			retired.Kill()
+			c.mustSend(leader, "PUT", "/v1/znodes/kept", "acknowledged")
+			c.lead(leader)
+
+			if awayIsNew {
+				leader.Kill()
+			}
+			start(away)
+			away.Ready()
+			away.AwaitLog("restored a snapshot")
+			if !awayIsNew {
+				leader.Kill()
+			}
+			survivors := c.Of(away, added)
+			harness.Eventually(t, harness.SettleTime, "the survivors accept a write", func() bool {
+				_, err := survivors.Client(0).Put(t.Context(), "/kept/child", nil, client.Any())
+				return err == nil
+			})
+			survivors.Equal()
+		})
+	}
+}
+
+// With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.18, downgraded and upgraded again, without losing a
+// write, a lock or an event.
+func TestAClusterGoesBackToRelease18(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildRelease18, 10, env)
+	}, 13)
 }
 
 // With HOLT_UPGRADE=manual, a cluster is upgraded from release 0.17, downgraded and upgraded again, without losing a
