@@ -40,7 +40,7 @@ func TestOnlyAMembersResponseCounts(t *testing.T) {
 
 func rejectsForeignResponse(d *driver, response testutil.ForeignResponse) {
 	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { response.ServeHTTP(w, r) })
-	commands := []string{"get", "append", "events", "register"}
+	commands := []string{"get", "append", "events", "elect"}
 	for _, name := range commands {
 		d.send(name, "/a")
 	}
