@@ -475,18 +475,18 @@ func TestAQuotedCommandLineSuggestsAShell(t *testing.T) {
 	}
 }
 
-// delayResponse makes the server hold back its response to the first request that matches, and every later request, until wait
-// has returned.
+// delayResponse makes the server hold back its response to the first request that matches, until wait has returned. Later
+// requests are held back a little longer, so that no renewal overtakes that response.
 func (e *scriptEnv) delayResponse(method, prefix string, wait func()) {
 	var delaying atomic.Bool
 	delivered := make(chan struct{})
 	e.server.Before(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == method && strings.HasPrefix(r.URL.Path, prefix) && !delaying.Swap(true):
-			defer close(delivered)
 			r.Header.Set("Forwarded", "by=test")
 			e.server.ServeHTTP(w, r) // The response stays in its buffer until this handler returns.
 			wait()
+			time.AfterFunc(500*time.Millisecond, func() { close(delivered) })
 		case delaying.Load() && r.Header.Get("Forwarded") == "":
 			<-delivered
 		}
@@ -531,8 +531,8 @@ func TestProgramAwaitsARenewalAfterALateResponse(t *testing.T) {
 		t.Run(strings.Fields(tt.line)[0], func(t *testing.T) {
 			t.Parallel()
 			e := newScriptEnv(t, "sleep 0.3; echo ran $HOLT_ATTEMPT")
-			e.delayResponse(tt.method, tt.prefix, func() { time.Sleep(7 * time.Second) })
-			if status, out := e.run("holt " + tt.line + " --timeout 1m --session-timeout 10s -- sh program"); status != cli.ExitDone || out != tt.want {
+			e.delayResponse(tt.method, tt.prefix, func() { time.Sleep(10500 * time.Millisecond) })
+			if status, out := e.run("holt " + tt.line + " --timeout 1m --session-timeout 15s -- sh program"); status != cli.ExitDone || out != tt.want {
 				t.Errorf("got status %d and %q, want 0 and %q", status, out, tt.want)
 			}
 		})

@@ -28,7 +28,7 @@ var callsOfEachKind = []struct {
 		return err
 	}},
 	{"Await", false, func(t *testing.T, c *client.Client) error {
-		_, err := c.Await(t.Context(), "/a", `"9.9"`, time.Hour)
+		_, err := c.Await(t.Context(), "/a", `"9.9"`, time.Second)
 		return err
 	}},
 	{"Snapshot", false, func(t *testing.T, c *client.Client) error {

@@ -138,7 +138,7 @@ func TestShellFunctionsRepeatedlyOpenAStreamAndReadOnlyCompleteMessages(t *testi
 	t.Parallel()
 	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
 		s.run(m.URL, `set -e
-			curl() { read -r url; printf 'HTTP/1.1 200 OK\r\n\r\ndata: whole\n\ndata: cut off\n'; }
+			curl() { read -r url; printf 'HTTP/1.1 200 OK\r\nHolt-Zxid: 1\r\n\r\ndata: whole\n\ndata: cut off\n'; }
 			for round in $(seq 100); do
 				holt_open_stream /watch
 				holt_read_message
