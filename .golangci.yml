@@ -202,7 +202,7 @@ linters:
         zookeeper:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
             github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
         jute:
           list-mode: strict
@@ -287,7 +287,7 @@ linters:
         prompt:
           list-mode: strict
           files: ["**/cmd/holt/prompt/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/cmd/holt/complete, golang.org/x/term]
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/cmd/holt/complete, golang.org/x/term]
         demo:
           list-mode: strict
           files: ["**/cmd/holt/demo/*.go", "!$test"]

@@ -38,7 +38,7 @@ func newDataWatcher(storage *Storage, log *slog.Logger, takeSnapshot func()) *da
 		snapshot: background.Track(log, background.Task{
 			Name: dataFilesTask, Severe: true,
 			Problem: "the newest snapshot is gone, so this member may not survive a restart until it has taken another",
-			Action: "keep the member running, and stop whatever deletes files in HOLT_DATA_DIR; " +
+			Action: "keep the member running, and stop any job that deletes files in HOLT_DATA_DIR; " +
 				"if this lasts, run 'holt snapshot save', write to any znode, and " + checkDataDir,
 		}),
 		copies: background.Track(log, background.Task{

@@ -132,15 +132,17 @@ func parseAndRun(ctx context.Context, grammar any, args []string, con *cli.Conso
 		}
 	}
 	run := func() error { return withMemberStatus(cli.Run(parsed, con)) }
-	if slices.Contains(withExactOutput, name) {
+	if printsExactly(parsed.Selected()) {
 		return name, run()
 	}
-	return name, con.EscapingDirection(run)
+	return name, con.EscapingControls(run)
 }
 
-// withExactOutput lists the subcommands that can print data or a file, which must stay unchanged even on a terminal.
-// The shell leaves the decision to each of its commands.
-var withExactOutput = []string{"get", "export", "render", "queue take", "snapshot save", "doctor", "access export", "shell"}
+// printsExactly reports whether a subcommand is about to print data or a file, which must stay unchanged even on a terminal.
+func printsExactly(selected *kong.Node) bool {
+	subcommand, ok := selected.Target.Addr().Interface().(interface{ PrintsExactly() bool })
+	return ok && subcommand.PrintsExactly()
+}
 
 // aboutAll lists the subcommands that need to know all the other subcommands.
 var aboutAll = []string{"complete", "man", "help"}
@@ -151,12 +153,20 @@ func narrowed(grammar any, args []string) any {
 	if len(args) == 0 || slices.Contains(aboutAll, args[0]) {
 		return grammar
 	}
-	for _, f := range reflect.VisibleFields(reflect.TypeOf(grammar).Elem()) {
-		if _, isSubcommand := f.Tag.Lookup("cmd"); isSubcommand && setting.Flag(f) == args[0] {
-			return reflect.New(reflect.StructOf([]reflect.StructField{f})).Interface()
-		}
+	if f, ok := subcommandField(grammar, args[0]); ok {
+		return reflect.New(reflect.StructOf([]reflect.StructField{f})).Interface()
 	}
 	return grammar
+}
+
+// subcommandField returns the field of grammar that defines the named subcommand.
+func subcommandField(grammar any, name string) (reflect.StructField, bool) {
+	for _, f := range reflect.VisibleFields(reflect.TypeOf(grammar).Elem()) {
+		if _, isSubcommand := f.Tag.Lookup("cmd"); isSubcommand && setting.Flag(f) == name {
+			return f, true
+		}
+	}
+	return reflect.StructField{}, false
 }
 
 // subcommandName returns the selected subcommand, such as "get" or "session open", or "" if there is none.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"net/http"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/tests/needs"
@@ -66,5 +68,25 @@ holt render t -o etc/out.conf --check 'grep -q new "${HOLT_FILE%.conf}.conf"' --
 	e.write("mounted", "old and longer,")
 	if status, out := e.run("unshare --map-root-user --mount sh program"); status != cli.ExitDone || out != "old and longer,new" {
 		t.Errorf("exit status %d and output %q, want 0 and the old contents followed by the new ones", status, out)
+	}
+}
+
+func TestTheFirstSignalEndsASlowRender(t *testing.T) {
+	tier.Slow(t)
+	e := newScriptEnv(t, "")
+	e.write("t", `{{range 1000000000000}}{{end}}`)
+	requested := make(chan struct{}, 1)
+	e.server.Before(func(http.ResponseWriter, *http.Request) {
+		select {
+		case requested <- struct{}{}:
+		default:
+		}
+	})
+	p := e.start("holt render t -o out")
+	<-requested
+	time.Sleep(200 * time.Millisecond) // An earlier signal would interrupt the request instead.
+	p.Signal(syscall.SIGTERM)
+	if status, _ := p.Exit(); status == cli.ExitDone || fileText(filepath.Join(e.dir, "out")) != "" {
+		t.Errorf("exit status %d after SIGTERM, want a failure and no output file", status)
 	}
 }

@@ -42,6 +42,9 @@ If standard input is not a terminal, the lines are run in order and the exit sta
 error, such as an unclosed quote, stops the script with status 2.`
 }
 
+// PrintsExactly reports true, which leaves the decision to each subcommand.
+func (*shellCmd) PrintsExactly() bool { return true }
+
 // Run reads and runs lines until the input ends.
 func (cmd *shellCmd) Run(ctx context.Context, con *cli.Console) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGHUP)
@@ -74,17 +77,48 @@ func (cmd *shellCmd) Run(ctx context.Context, con *cli.Console) error {
 	in := bufio.NewScanner(con.Input(ctx))
 	in.Buffer(nil, cli.MaxInput)
 	return runLines(ctx, con, false, func(context.Context) (string, error) {
-		if !in.Scan() {
+		switch {
+		case in.Scan():
+		case errors.Is(in.Err(), bufio.ErrTooLong):
+			return "", fmt.Errorf("it is longer than the limit of %d bytes", cli.MaxInput)
+		default:
 			return "", cmp.Or(in.Err(), io.EOF)
 		}
 		return in.Text(), cmp.Or(in.Err(), ctx.Err()) // After an error, the line may be truncated.
 	})
 }
 
+// Limits that keep a wrong file from occupying the shell.
+const (
+	// maxStrangeLines is the number of consecutive lines without a subcommand that ends a script.
+	maxStrangeLines = 20
+	// maxWords limits the words of a line.
+	maxWords = 10_000
+	// maxNameBytes limits the first word, which is compared with every subcommand to find a similar one.
+	maxNameBytes = 1 << 10
+)
+
+func checkWords(words []string) error {
+	switch {
+	case len(words) > maxWords:
+		return fmt.Errorf("the line has more than the limit of %d words", maxWords)
+	case len(words) > 0 && len(words[0]) > maxNameBytes:
+		return fmt.Errorf("the first word is no subcommand, because it is longer than the limit of %d bytes", maxNameBytes)
+	}
+	return nil
+}
+
+// isSubcommand reports whether a line may begin with word.
+func isSubcommand(word string) bool {
+	_, ok := subcommandField(&commands{}, word)
+	return ok || word == "holt"
+}
+
 // runLines runs the lines that next returns, and returns the exit status of the last one as an error. A syntax error ends
 // a script, because the following lines may be the rest of a quoted text rather than subcommands.
 func runLines(ctx context.Context, con *cli.Console, interactive bool, next func(context.Context) (string, error)) error {
 	status := cli.ExitDone
+	strangeLines := 0
 	for number := 1; ; number++ {
 		line, err := next(ctx)
 		// An interrupt must not turn the unknown outcome of a write into a failure.
@@ -95,7 +129,13 @@ func runLines(ctx context.Context, con *cli.Console, interactive bool, next func
 			return fmt.Errorf("reading line %d: %w", number, err)
 		}
 		line = strings.TrimPrefix(line, setting.ByteOrderMark)
+		if rest := strings.TrimLeft(line, " \t"); rest == "" || rest[0] == '#' {
+			continue
+		}
 		words, err := shellwords.Split(line)
+		if err == nil {
+			err = checkWords(words)
+		}
 		if len(words) == 1 && (words[0] == "exit" || words[0] == "quit") {
 			break
 		}
@@ -112,6 +152,12 @@ func runLines(ctx context.Context, con *cli.Console, interactive bool, next func
 					"to keep them, put it in single quotes: '{\"a\":1}'\n", number)
 			}
 			status = runLine(ctx, con, words)
+			if strangeLines++; status != cli.ExitUsage || isSubcommand(words[0]) {
+				strangeLines = 0
+			}
+		}
+		if strangeLines == maxStrangeLines && !interactive {
+			return cli.Usagef("stopped at line %d, because the limit of %d consecutive lines without a subcommand is reached", number, maxStrangeLines)
 		}
 	}
 	if status != cli.ExitDone {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/tests/tier"
 )
 
 // holt shell runs the lines of its input in order, with shell quoting, and exits with the status of the last one.
@@ -87,5 +88,26 @@ func TestTheShellWarnsWhenItRemovesQuotesFromJSON(t *testing.T) {
 		if got := dataAt(s, "/app"); got != tt.stored || strings.Contains(stderr, "single quotes") != tt.warns {
 			t.Errorf("set /app %s stored %s and printed %q, want %s and a warning: %t", tt.typed, got, stderr, tt.stored, tt.warns)
 		}
+	}
+}
+
+func TestTheShellRefusesAWrongFile(t *testing.T) {
+	tier.Slow(t)
+	for in, want := range map[string]string{
+		strings.Repeat("x\n", 21):             "limit of 20 consecutive lines",
+		strings.Repeat("x", 2000):             "limit of 1024 bytes",
+		"get" + strings.Repeat(" x", 10_000):  "limit of 10000 words",
+		"get " + strings.Repeat("''", 1<<20):  "limit of 1048576 words, quotes",
+		"get " + strings.Repeat("$(", 64<<10): "limit of 65536 bytes",
+	} {
+		if exit, _, err := holt(t.Context(), in, "shell"); exit != cli.ExitUsage || !strings.Contains(err, want) {
+			t.Errorf("%.20q: exit status %d, stderr %.200q; want a usage error with %q", in, exit, err, want)
+		}
+	}
+	s := serve(t)
+	value := strings.Repeat(`{ $( `, 200_000)
+	mustExit(t, cli.ExitDone, "set /app '"+value+"'", "shell")
+	if dataAt(s, "/app") != value {
+		t.Error("the shell did not store a large quoted value")
 	}
 }

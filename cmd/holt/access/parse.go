@@ -18,8 +18,11 @@ import (
 	"holt/sessions/document/yamlfile"
 )
 
-// MaxFileBytes limits an access file. It is enough for the largest rules that a cluster can have.
-const MaxFileBytes = 256 << 20
+// The limits of an access file. They are enough for the largest rules that a cluster can have.
+const (
+	MaxFileBytes = 256 << 20
+	maxValues    = 6_000_000 // keys and list items
+)
 
 // Error reports a mistake in an access file.
 type Error struct {
@@ -39,7 +42,13 @@ func Parse(r io.Reader) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	top, err := yamlfile.Parse(b, false, MaxFileBytes) // The size already limits the values.
+	top, err := yamlfile.ParseSampling(b, maxValues, func(beginning *yaml.Node) error {
+		_, err := parseRules(beginning)
+		return err
+	})
+	if errors.Is(err, yamlfile.ErrTooManyValues) {
+		return nil, fmt.Errorf("the file has more than the limit of %d values", maxValues)
+	}
 	if mistake := new(yamlfile.Error); errors.As(err, &mistake) {
 		return nil, (*Error)(mistake)
 	}
@@ -49,8 +58,12 @@ func Parse(r io.Reader) (*Rules, error) {
 	if top == nil {
 		return nil, errors.New("the file is empty; it needs at least one of the sections users, policies and quotas")
 	}
+	return parseRules(top)
+}
+
+func parseRules(top *yaml.Node) (*Rules, error) {
 	rules := newRules()
-	err = eachField(top, "the file", func(name, section *yaml.Node) error {
+	err := eachField(top, "the file", func(name, section *yaml.Node) error {
 		switch name.Value {
 		case "users":
 			return eachOfAtMost(section, "users", znode.MaxAccounts, rules.parseUser)

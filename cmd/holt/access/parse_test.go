@@ -2,10 +2,13 @@ package access
 
 import (
 	"bytes"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"holt/tests/tier"
 )
 
 const cleanFile = `users:
@@ -150,5 +153,37 @@ func TestAnExportKeepsNamesThatLookLikeLists(t *testing.T) {
 		if entries := mustParse(t, file.String()).Policies["/pay"].Entries; len(entries) != 3 || entries[1].Name != name {
 			t.Errorf("the group %q was exported as:\n%s\nwant it unchanged as the second of three entries", name, &file)
 		}
+	}
+}
+
+func TestAWrongFileIsRejectedBeforeItIsParsedCompletely(t *testing.T) {
+	tier.Slow(t)
+	const values = 2_000_000
+	for _, text := range []string{`{"users":[` + strings.Repeat("{},", values) + "{}]}", strings.Repeat("- a\n", values)} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := Parse(strings.NewReader(text))
+		runtime.ReadMemStats(&after)
+		// A node of the YAML library alone has 152 bytes.
+		if perValue := (after.TotalAlloc - before.TotalAlloc) / values; err == nil || perValue > 150 {
+			t.Errorf("Parse(%.20q) = %v and allocated %d bytes for each value, want an error and at most 150", text, err, perValue)
+		}
+	}
+}
+
+// A policy has 100 values, and the first is shorter, so that each sample ends between a path and its first entry.
+func TestAValidFileIsAcceptedWhereverItsSamplesEnd(t *testing.T) {
+	tier.Slow(t)
+	var text strings.Builder
+	text.WriteString("policies:\n")
+	for i := range 2001 {
+		entries := 99
+		if i == 0 {
+			entries = 96
+		}
+		text.WriteString("  /p" + strconv.Itoa(i) + ":\n" + strings.Repeat("    - world:anyone:r\n", entries))
+	}
+	if rules, err := Parse(strings.NewReader(text.String())); err != nil || len(rules.Policies) != 2001 {
+		t.Errorf("Parse() = %v, want 2001 policies", err)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"holt/cmd/holt/setting"
 	"holt/raftfsm/background"
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
 )
 
 const (
@@ -80,12 +81,15 @@ func readServerConfig() (serverConfig, error) {
 // variable returns an environment variable without the white space that env files leave around it.
 func variable(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
+// maxAWSFileBytes limits the files that the variables of AWS name.
+const maxAWSFileBytes = 4 << 20
+
 // readAWSFile reads the file that a variable names, or else ~/.aws/base. A missing file counts as empty.
 func readAWSFile(pathVariable, base string) (*ini.File, error) {
 	home, _ := os.UserHomeDir()
 	name := cmp.Or(variable(pathVariable), filename.Join(home, ".aws", base))
-	text, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) || (err != nil && variable(pathVariable) == "") {
+	text, err := textfile.Read(name, maxAWSFileBytes)
+	if errors.Is(err, fs.ErrNotExist) || (errors.As(err, new(*fs.PathError)) && variable(pathVariable) == "") {
 		return ini.Empty(), nil // A service often has no home directory, or may not read it.
 	}
 	if err != nil {
@@ -135,7 +139,7 @@ func readProfile() (map[string]string, error) {
 }
 
 func readCABundle(name string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(name)
+	text, err := textfile.Read(name, maxAWSFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 	}

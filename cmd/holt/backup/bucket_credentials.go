@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
@@ -57,6 +58,11 @@ func (s *credentialSources) find(c *credentials.CredContext) (credentials.Value,
 	const missing = "found no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check AWS_PROFILE and ~/.aws/credentials"
 	if !s.mayHaveRole() {
 		return credentials.Value{}, errors.New(missing)
+	}
+	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"} { // The library has no limit.
+		if info, err := os.Stat(variable(name)); err == nil && info.Size() > maxAWSFileBytes {
+			return credentials.Value{}, fmt.Errorf("%s: %s is larger than %d bytes", name, variable(name), maxAWSFileBytes)
+		}
 	}
 	role := &credentials.IAM{}
 	v, err := role.RetrieveWithCredContext(c)

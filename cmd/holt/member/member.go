@@ -7,6 +7,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ import (
 
 // Process describes the program that hosts a member.
 type Process struct {
+	// Log receives the lines of the log. The default is standard error.
+	Log     io.Writer
 	Version string // program version
 	// CheckLog checks the log in a data directory for corruption. It must use a child process, because some kinds of
 	// corruption crash the storage library.
@@ -102,7 +105,7 @@ type member struct {
 func Run(cfg Config, p Process) error {
 	// Unless SIGPIPE is handled, a Go program exits when the reader of its standard output or standard error does.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	logs := newMemberLog(cfg, os.Stderr)
+	logs := newMemberLog(cfg, cmp.Or[io.Writer](p.Log, os.Stderr))
 	defer logs.flush()
 	exit := p.Fatal
 	p.Fatal = func(why error) {

@@ -3,10 +3,10 @@ package member
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"holt/cmd/holt/setting"
+	"holt/raftfsm/textfile"
 )
 
 // secret is a string that is redacted when it is printed.
@@ -38,8 +38,11 @@ func (c Config) withSecret() (Config, error) {
 	return c, nil
 }
 
+// maxSecretFileBytes limits a file with a peer secret.
+const maxSecretFileBytes = 1 << 20
+
 func readSecret(path string) (secret, error) {
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path, maxSecretFileBytes)
 	if err != nil {
 		return "", fmt.Errorf("%w%s", err, setting.PathHint(path))
 	}

@@ -60,3 +60,13 @@ func TestAPeerSecretFileOverridesThePublicDevelopmentSecret(t *testing.T) {
 		t.Errorf("withSecret() = %q, %v, want the file's secret", string(c.PeerSecret), err)
 	}
 }
+
+func TestAHugeSecretFileIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(path, make([]byte, 1<<20+1), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readSecret(path); err == nil || !strings.Contains(err.Error(), "larger than 1048576 bytes") {
+		t.Errorf("readSecret() = %v, want an error that names the limit", err)
+	}
+}

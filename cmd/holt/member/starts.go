@@ -10,6 +10,7 @@ import (
 	"holt/cmd/holt/diagnosis"
 	"holt/raftfsm/background"
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
 )
 
 const (
@@ -17,6 +18,8 @@ const (
 	// tell the others. It serves only the diagnosis, so it is not synced, and errors in reading or writing it are ignored.
 	startsFile = "starts.json"
 	maxStarts  = 10
+	// maxNoteBytes limits the small files that this package keeps in the data directory.
+	maxNoteBytes = 64 << 10
 	// A crash loop is at least minCrashes consecutive crashes within crashWindow.
 	minCrashes  = 3
 	crashWindow = 10 * time.Minute
@@ -24,7 +27,7 @@ const (
 
 // recordStart adds this start and the earlier ones to the timeline, and reports a crash loop.
 func (m *member) recordStart() {
-	if b, err := os.ReadFile(filename.Join(m.folder.Dir, startsFile)); err != nil || json.Unmarshal(b, &m.starts) != nil {
+	if b, err := textfile.Read(filename.Join(m.folder.Dir, startsFile), maxNoteBytes); err != nil || json.Unmarshal(b, &m.starts) != nil {
 		m.starts = nil
 	}
 	start := diagnosis.Start{Time: time.Now(), Version: m.process.Version}

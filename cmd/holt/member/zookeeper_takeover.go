@@ -17,6 +17,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/background"
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -144,7 +145,7 @@ type deferredListener struct {
 func newDeferredListener(addr *net.TCPAddr, staleFile string, log *slog.Logger, imported func() znode.Zxid) *deferredListener {
 	l := &deferredListener{addr: addr, imported: imported, staleFile: staleFile, log: log, status: background.Track(log, zooKeeperPortTask)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if text, err := os.ReadFile(staleFile); err == nil {
+	if text, err := textfile.Read(staleFile, maxNoteBytes); err == nil {
 		_, _ = fmt.Sscan(string(text), &l.stale) // The file is written atomically.
 	}
 	return l

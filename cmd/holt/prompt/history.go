@@ -1,15 +1,23 @@
 package prompt
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"strings"
 
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
 )
 
-// keptLines is the number of lines that remain when the history file is trimmed.
-const keptLines = 1000
+const (
+	// keptLines is the number of lines that remain when the history file is trimmed.
+	keptLines = 1000
+	// maxHistoryBytes limits the history file. A larger file is probably another one, so it is left alone.
+	maxHistoryBytes = 16 << 20
+)
 
 // history implements term.History and saves the lines in a file.
 type history struct {
@@ -17,7 +25,8 @@ type history struct {
 	lines []string
 }
 
-func openHistory(file string) *history {
+// openHistory loads a history file. If that is too large, it says so on out.
+func openHistory(file string, out io.Writer) *history {
 	h := &history{file: file}
 	if rest, ok := strings.CutPrefix(file, "~/"); ok {
 		home, err := os.UserHomeDir()
@@ -26,9 +35,13 @@ func openHistory(file string) *history {
 		}
 		h.file = filename.Join(home, rest)
 	}
-	text, err := os.ReadFile(h.file)
-	if err != nil {
+	text, err := textfile.Read(h.file, maxHistoryBytes)
+	if errors.As(err, new(*fs.PathError)) {
 		return h // the file may not exist yet
+	}
+	if err != nil {
+		fmt.Fprintf(out, "holt shell: the history is not saved, because %v\n", err)
+		return &history{}
 	}
 	h.lines = strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 	if len(h.lines) > 2*keptLines { // Add only appends, so the file is trimmed here

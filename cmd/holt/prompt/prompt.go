@@ -39,7 +39,7 @@ func newPrompt(in io.Reader, out io.Writer, prompt, history string, candidates f
 		io.Reader
 		io.Writer
 	}{interruptFilter{in}, out}, prompt)
-	p.terminal.History = openHistory(history)
+	p.terminal.History = openHistory(history, out)
 	p.terminal.AutoCompleteCallback = p.complete
 	return p
 }

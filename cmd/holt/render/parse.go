@@ -45,6 +45,7 @@ func Parse(name string, r io.Reader) (*Template, error) {
 			return nil, err
 		}
 		addLookahead(defined.Tree, defined.Root)
+		addCancellation(defined.Root)
 	}
 	return t, nil
 }

@@ -70,8 +70,11 @@ func (t *Template) Render(ctx context.Context, c *client.Client, consistency cli
 	outdated := 0
 	for {
 		e := newExecution(ctx, r)
-		var out limitedBuffer
+		out := limitedBuffer{ctx: ctx}
 		failure := t.parsed.Funcs(e.functions()).Execute(&out, nil)
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		final := false
 		if errors.Is(failure, errOutdatedSnapshot) && outdated < maxOutdatedSnapshots {
 			outdated++
@@ -172,10 +175,16 @@ func (t *Template) awaitLostAccess(ctx context.Context, c *client.Client) bool {
 	return false
 }
 
-// limitedBuffer collects up to MaxOutputBytes.
-type limitedBuffer struct{ text bytes.Buffer }
+// limitedBuffer collects up to MaxOutputBytes. It also ends an execution whose context is done; see addCancellation.
+type limitedBuffer struct {
+	ctx  context.Context
+	text bytes.Buffer
+}
 
 func (b *limitedBuffer) Write(p []byte) (int, error) {
+	if err := b.ctx.Err(); err != nil {
+		return 0, err
+	}
 	if b.text.Len()+len(p) > MaxOutputBytes {
 		return 0, fmt.Errorf("the rendered text is larger than %d MiB", MaxOutputBytes>>20)
 	}

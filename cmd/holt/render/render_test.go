@@ -289,3 +289,18 @@ func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
 		}
 	}
 }
+
+func TestCancellationEndsATemplateThatPrintsNothing(t *testing.T) {
+	_, c := newServer(t)
+	for _, source := range []string{
+		`{{range 1000000000000}}{{end}}`,
+		`{{define "r"}}{{if lt (len .) 60}}{{template "r" print . "x"}}{{template "r" print . "x"}}{{end}}{{end}}{{template "r" ""}}`,
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		_, err := mustParse(t, source).Render(ctx, c, client.Local)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Render(%s) = %v, want context.DeadlineExceeded", source, err)
+		}
+	}
+}

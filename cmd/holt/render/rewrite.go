@@ -55,6 +55,17 @@ func rewriteTree(tree *parse.Tree, node parse.Node) error {
 	return nil
 }
 
+// addCancellation begins each block below node with an empty text. text/template has no context, but it stops if a write fails,
+// so even a loop or a recursion that prints nothing can then be cancelled.
+func addCancellation(node parse.Node) {
+	for _, child := range childNodes(node) {
+		addCancellation(child)
+	}
+	if block, ok := node.(*parse.ListNode); ok {
+		block.Nodes = slices.Insert(block.Nodes, 0, parse.Node(&parse.TextNode{NodeType: parse.NodeText, Pos: block.Pos}))
+	}
+}
+
 func newCall(tree *parse.Tree, pos parse.Pos, function string, args ...parse.Node) *parse.CommandNode {
 	name := parse.NewIdentifier(function).SetTree(tree).SetPos(pos)
 	return &parse.CommandNode{NodeType: parse.NodeCommand, Pos: pos, Args: append([]parse.Node{name}, args...)}

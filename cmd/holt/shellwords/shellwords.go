@@ -20,6 +20,9 @@ func Split(line string) ([]string, error) {
 	if i := strings.IndexAny(line, "\x00\n"); i >= 0 {
 		return nil, fmt.Errorf("column %d: unexpected control character %q", i+1, line[i])
 	}
+	if err := checkCost(line); err != nil {
+		return nil, err
+	}
 	var words []string
 	for word, err := range parseWords(line) {
 		var parseErr syntax.ParseError
@@ -36,6 +39,48 @@ func Split(line string) ([]string, error) {
 		words = append(words, text.String())
 	}
 	return words, nil
+}
+
+// Limits of a line. The parser needs about 200 bytes for each piece of a word, and recurses within an expansion.
+const (
+	maxPieces         = 1 << 20
+	maxExpansionBytes = 64 << 10
+)
+
+// checkCost estimates, without parsing a line, whether it exceeds those limits. Quoted text costs nothing.
+func checkCost(line string) error {
+	var quote byte       // the open quotation mark, or 0
+	var depth, start int // the open brackets of an expansion, and its position
+	pieces := 0
+	for i := 0; i < len(line); i++ {
+		switch c := line[i]; {
+		case c == '\\' && quote != '\'':
+			i++
+		case depth > 0 && i-start > maxExpansionBytes:
+			return fmt.Errorf("column %d: an expansion is longer than the limit of %d bytes; put the text in single quotes", start+1, maxExpansionBytes)
+		case depth > 0:
+			pieces++
+			depth += strings.Count("({", string(c)) - strings.Count(")}", string(c))
+		case c == quote:
+			quote = 0
+		case quote == '\'':
+		case c == '#' && quote == 0 && (i == 0 || line[i-1] == ' '):
+			return nil
+		case c == '$' && i+1 < len(line) && (line[i+1] == '(' || line[i+1] == '{'):
+			start = i
+			depth = 1
+			i++
+		case quote == 0 && (c == '"' || c == '\''):
+			pieces++
+			quote = c
+		case c == '$' || c == '`' || quote == 0 && c <= ' ':
+			pieces++
+		}
+		if pieces > maxPieces {
+			return fmt.Errorf("the line has more than the limit of %d words, quotes and expansions", maxPieces)
+		}
+	}
+	return nil
 }
 
 func parseWords(line string) iter.Seq2[*syntax.Word, error] {

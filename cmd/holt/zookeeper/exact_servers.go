@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
 )
 
 // Source names the files of one ZooKeeper server.
@@ -108,7 +109,7 @@ func (s *ServerFiles) readPosition(ctx context.Context) error {
 	s.Zxid = max(s.Zxid, snapshots[len(snapshots)-1].zxid)
 	s.epoch = s.Zxid >> epochShift
 	path := filename.Join(filesDir(s.Dir), "currentEpoch")
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, maxConfigBytes)
 	if os.IsNotExist(err) { // A standalone server has no such file.
 		return nil
 	} else if err != nil {

@@ -21,17 +21,19 @@ type Passwords map[string][]string
 func ParsePasswords(text string) (Passwords, error) {
 	passwords := Passwords{}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
-	for i, line := range strings.Split(text, "\n") {
+	number := 0
+	for line := range strings.SplitSeq(text, "\n") {
+		number++
 		line = strings.TrimLeft(line, "\ufeff \t")
 		if line == "" || line[0] == '#' {
 			continue
 		}
 		user, password, _ := strings.Cut(line, ":")
 		if password == "" || guard.CheckUser(user) != "" || user != strings.TrimSpace(user) {
-			return nil, fmt.Errorf("line %d is not user:password", i+1)
+			return nil, fmt.Errorf("line %d is not user:password", number)
 		}
 		if password != strings.TrimSpace(password) {
-			return nil, fmt.Errorf("the password in line %d begins or ends with a space", i+1)
+			return nil, fmt.Errorf("the password in line %d begins or ends with a space", number)
 		}
 		passwords[user] = append(passwords[user], password)
 	}

@@ -1,6 +1,10 @@
 package yamlfile
 
-import "strings"
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
 
 // valueCounter counts the keys and list items of YAML or JSON in constant memory. The library has no such limit, and
 // takes about 200 bytes for each value before it returns any. The counter knows just enough syntax to skip comments and
@@ -12,25 +16,60 @@ type valueCounter struct {
 	quote       byte // the open quotation mark, or 0
 	entryColumn int  // where the last key or dash began
 	inBlock     bool // whether the lines to the right of entryColumn are a block scalar
+
+	// These fields serve firstValues.
+	stopAt  int    // the count at which to stop, or 0
+	closers []byte // the closing bracket for each open one
+	unread  int    // the bytes of the last line from the token that reached stopAt
 }
 
 func countValues(text string) int {
 	c := valueCounter{entryColumn: -1}
-	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(lineBreaks, r) }) {
+	c.addText(text)
+	return c.values
+}
+
+// firstValues returns the part of a text before its nth value, with all brackets closed. The text must have that many values.
+func firstValues(text string, n int) string {
+	c := valueCounter{entryColumn: -1, stopAt: n}
+	lineStart, lineEnd := c.addText(text)
+	if c.brackets == 0 {
+		return text[:lineStart]
+	}
+	slices.Reverse(c.closers)
+	return text[:lineEnd-c.unread] + string(c.closers)
+}
+
+// addText counts the values of a text, and returns the offsets of the last line that it has read.
+func (c *valueCounter) addText(text string) (start, end int) {
+	for line := range strings.FieldsFuncSeq(text, isLineBreak) {
+		start = len(text) - len(strings.TrimLeftFunc(text[end:], isLineBreak))
+		end = start + len(line)
 		indent := len(line) - len(strings.TrimLeft(line, " "))
 		c.inBlock = c.inBlock && (indent > c.entryColumn || indent == len(line))
 		if !c.inBlock {
 			c.addLine(strings.TrimPrefix(line, "--- "))
 		}
+		if c.stopped() {
+			break
+		}
 	}
-	return c.values
+	return start, end
 }
+
+// isLineBreak reports whether r is one of lineBreaks, faster than a search would.
+func isLineBreak(r rune) bool {
+	return r == '\n' || r == '\r' || r >= utf8.RuneSelf && strings.ContainsRune(lineBreaks, r)
+}
+
+func (c *valueCounter) stopped() bool { return c.stopAt > 0 && c.values >= c.stopAt }
 
 func (c *valueCounter) addLine(line string) {
 	isSpace := func(i int) bool { return i < 0 || i >= len(line) || line[i] <= ' ' }
 	inPlain := false // whether an unquoted scalar has begun
 	start := 0       // of the last token
-	for i := 0; i < len(line) && !c.inBlock; i++ {
+	for i := 0; i < len(line) && !c.inBlock && !c.stopped(); i++ {
+		c.unread = len(line) - i
 		switch char := line[i]; {
 		case c.quote == '"' && char == '\\':
 			i++
@@ -44,6 +83,7 @@ func (c *valueCounter) addLine(line string) {
 			c.awaitsItem = char == ','
 			if char != ',' {
 				c.brackets--
+				c.closers = c.closers[:min(len(c.closers), c.brackets)]
 			}
 		case char == ':' && (isSpace(i+1) || c.brackets > 0 && !inPlain):
 			inPlain = false
@@ -76,8 +116,14 @@ func (c *valueCounter) beginToken(char byte) (isPlain bool) {
 		c.values++
 		c.awaitsItem = false
 	}
+	if c.stopped() {
+		return false
+	}
 	switch char {
 	case '[', '{':
+		if c.stopAt > 0 {
+			c.closers = append(c.closers, char+(']'-'[')) // Braces are as far apart as brackets.
+		}
 		c.brackets++
 		c.awaitsItem = true
 	case '"', '\'':

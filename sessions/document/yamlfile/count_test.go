@@ -19,3 +19,16 @@ func TestCountValues(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstValuesClosesTheBrackets(t *testing.T) {
+	for text, want := range map[string]string{
+		"a: 1\r\nb:\r\n- x\r\n- y":    "a: 1\r\nb:\r\n",
+		`{"a":["x,]",{"b":1}],"c":2}`: `{"a":["x,]",]}`,
+		"--- [[], {a: 1, b: 2}]":      "--- [[], {}]",
+		"a:\n  b: [\n    x, y]":       "a:\n  b: [\n    ]",
+	} {
+		if got := firstValues(text, 3); got != want {
+			t.Errorf("firstValues(%q, 3) = %q, want %q", text, got, want)
+		}
+	}
+}

@@ -46,6 +46,23 @@ var lineFeeds = strings.NewReplacer("\r\n", "\r\n", "\r", "\n")
 // Parse returns the top node of the only document in a file, or nil if the file is empty. With onlyJSON, a mistake in
 // JSON is reported even if the result would be valid YAML. JSON may have comments and trailing commas.
 func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
+	return parse(contents, onlyJSON, maxValues, nil)
+}
+
+// The samples of ParseSampling double in size from the first number of values to the second.
+const (
+	minSampleValues = 100_000
+	maxSampleValues = 400_000
+)
+
+// ParseSampling is like Parse, for a format whose largest files need more memory than a wrong file should get. If there are
+// many values, it first passes growing beginnings of the document to check. If check rejects two with the same error, the
+// cut is not the cause, and that error is returned.
+func ParseSampling(contents []byte, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
+	return parse(contents, false, maxValues, check)
+}
+
+func parse(contents []byte, onlyJSON bool, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
 	text := strings.TrimRight(strings.TrimLeft(textfile.Decode(contents), "\ufeff"), "\x1a")
 	var jsonErr error
 	if !json.Valid([]byte(text)) {
@@ -54,25 +71,56 @@ func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
 			text = string(stripped)
 		}
 	}
-	number := 0
-	for line := range strings.SplitSeq(text, "\n") { // The library reports these without a line.
-		number++
-		if !utf8.ValidString(line) || jsonErr != nil && strings.ContainsFunc(line, isForbidden) {
-			return nil, &Error{number, "the line is not UTF-8 text, or has a control character"}
+	for i, r := range text { // The library reports these without a line.
+		if r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd") || jsonErr != nil && r != '\n' && isForbidden(r) {
+			return nil, &Error{1 + strings.Count(text[:i], "\n"), "the line is not UTF-8 text, or has a control character"}
 		}
 	}
-	var syntax *json.SyntaxError
-	switch trimmed := strings.TrimSpace(text); {
-	case trimmed == "" || trimmed == "null":
+	if trimmed := strings.TrimSpace(text); trimmed == "" || trimmed == "null" {
 		return nil, nil
-	case len(text) > maxValues && countValues(text) > maxValues:
+	}
+	values := 0
+	if len(text) > maxValues || check != nil {
+		values = countValues(text)
+	}
+	var syntax *json.SyntaxError
+	switch {
+	case values > maxValues:
 		return nil, ErrTooManyValues
-	case jsonErr == nil:
-		return (&JSONScanner{Rest: text}).node()
 	case onlyJSON && errors.As(jsonErr, &syntax):
 		return nil, &Error{1 + strings.Count(text[:min(max(int(syntax.Offset)-1, 0), len(text))], "\n"), "invalid JSON: " + syntax.Error()}
+	case check != nil && values > 2*minSampleValues:
+		if err := checkSamples(text, jsonErr == nil, values, check); err != nil {
+			return nil, err
+		}
 	}
-	return parseYAML(versionDirective.ReplaceAllString(text, "$1"))
+	return parseText(text, jsonErr == nil)
+}
+
+func parseText(text string, isJSON bool) (*yaml.Node, error) {
+	if isJSON {
+		return (&JSONScanner{Rest: text}).node()
+	}
+	if strings.Contains(text, "%YAML") { // The expression is slow for a long text.
+		text = versionDirective.ReplaceAllString(text, "$1")
+	}
+	return parseYAML(text)
+}
+
+func checkSamples(text string, isJSON bool, values int, check func(top *yaml.Node) error) error {
+	var previous error
+	for n := minSampleValues; n <= min(values, maxSampleValues); n *= 2 {
+		top, err := parseText(firstValues(text, n), isJSON)
+		if err != nil || top == nil {
+			return nil // If the whole text has this error too, parsing it ends just as early.
+		}
+		err = check(top)
+		if err != nil && previous != nil && err.Error() == previous.Error() {
+			return err
+		}
+		previous = err
+	}
+	return nil
 }
 
 // Limits of %TAG directives. For each tagged value, the library searches all directives and copies the prefix.
@@ -113,17 +161,23 @@ func CheckDirectives(text string) error {
 	return &Error{line, fmt.Sprintf(reason, MaxTagDirectives, MaxTagPrefixBytes)}
 }
 
+// maxDocuments limits the documents of a file, of which all but one must be empty.
+const maxDocuments = 100_000
+
 func parseYAML(text string) (top *yaml.Node, _ error) {
 	if err := CheckDirectives(text); err != nil {
 		return nil, err
 	}
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for count := 1; ; count++ {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case errors.Is(err, io.EOF):
 			return top, nil
 		case err != nil:
 			return nil, explainSyntax(text, err)
+		case count > maxDocuments:
+			return nil, ErrorAt(&document, "the file has more than the limit of %d documents, including the empty ones", maxDocuments)
 		case IsNull(document.Content[0]):
 		case top != nil:
 			return nil, ErrorAt(&document, "a second document begins here, but the file must have only one; %s", SplitDocuments)

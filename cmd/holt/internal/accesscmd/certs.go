@@ -17,11 +17,14 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/raftfsm/certs"
 	"holt/raftfsm/filename"
+	"holt/raftfsm/textfile"
 )
 
 const (
 	caName = "ca"
 	caLife = 10 * 365 * 24 * time.Hour
+	// maxCAFileBytes limits ca.crt and ca.key.
+	maxCAFileBytes = 1 << 20
 	// maxCertDays is the longest validity period that browsers accept.
 	maxCertDays = 825
 	// A certificate is renewed when less than 1/dueShare of its validity period remains.
@@ -124,8 +127,8 @@ func (cmd *Certs) path(name, extension string) string {
 
 // authority loads the CA from the directory, or creates one if there is none.
 func (cmd *Certs) authority(con *cli.Console) (*certs.Authority, error) {
-	cert, err := os.ReadFile(cmd.path(caName, ".crt"))
-	key, kerr := os.ReadFile(cmd.path(caName, ".key"))
+	cert, err := textfile.Read(cmd.path(caName, ".crt"), maxCAFileBytes)
+	key, kerr := textfile.Read(cmd.path(caName, ".key"), maxCAFileBytes)
 	switch {
 	case err == nil && kerr == nil:
 		ca, err := certs.ParseAuthority(cert, key)

@@ -30,6 +30,9 @@ func (*accessExportCmd) Help() string {
 Only a superuser can export it.`
 }
 
+// PrintsExactly reports whether the output is YAML, in which an escape could change a value.
+func (cmd *accessExportCmd) PrintsExactly() bool { return !cmd.JSON }
+
 // Run prints the file.
 func (cmd *accessExportCmd) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	rules, _, err := readAccessRules(ctx, c)
@@ -91,7 +94,7 @@ func (cmd *accessApplyCmd) planAndApply(ctx context.Context, con *cli.Console) e
 		return err
 	}
 	defer in.Close()
-	file, err := access.Parse(in)
+	file, err := cli.Interruptibly(con, func() (*access.Rules, error) { return access.Parse(in) })
 	if errors.Is(err, context.Canceled) {
 		return err
 	}

@@ -5,7 +5,6 @@ package cli
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -181,7 +180,7 @@ func (con *Console) PrintError(subcommand string, err error) {
 	if con.json {
 		p := ProblemOf(err)
 		p.Detail, p.Path = acl.MaskTokens(p.Detail), acl.MaskTokens(p.Path)
-		json.NewEncoder(con.Err).Encode(p)
+		_ = WriteJSON(con.Err, p)
 	} else {
 		fmt.Fprintln(con.Err, acl.MaskTokens(FormatError(subcommand, err)))
 	}

@@ -60,7 +60,7 @@ func FormatSize(n uint64) string {
 }
 
 // WriteJSON prints v as one line of JSON.
-func WriteJSON(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
+func WriteJSON(w io.Writer, v any) error { return json.NewEncoder(EscapeControls(w)).Encode(v) }
 
 // FormatTime formats a znode timestamp in UTC with millisecond precision.
 func FormatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -40,7 +40,8 @@ func Signalled(ctx context.Context) bool {
 	return len(received) > 0
 }
 
-// Interruptibly returns the result of read, which may wait for a terminal or a pipe, unless the subcommand is interrupted.
+// Interruptibly returns the result of read, which may wait for a terminal or a pipe or parse for a long time, unless the
+// subcommand is interrupted. read is then abandoned, so it must not write files or output.
 func Interruptibly[T any](con *Console, read func() (T, error)) (T, error) {
 	return awaitCall(con.done, 0, read)
 }
@@ -93,16 +94,38 @@ func (o interruptibleOutput) Write(p []byte) (int, error) {
 func (con *Console) Input(ctx context.Context) io.Reader { return con.input(ctx.Done()) }
 
 func (con *Console) input(done <-chan struct{}) io.Reader {
-	if f, ok := mayBlock(con.In); ok {
+	switch f, blocks := mayBlock(con.In); {
+	case blocks:
 		return con.newInput(f, done)
+	case f != nil:
+		return regularInput{f, done}
 	}
 	return con.In
 }
 
-// Open is like os.Open, but an interrupt ends the wait for a file such as /dev/stdin or a named pipe.
+// regularInput is a regular file whose reads fail after an interrupt, which ends any parser that reads it piece by piece.
+type regularInput struct {
+	file *os.File
+	done <-chan struct{}
+}
+
+func (in regularInput) Read(p []byte) (int, error) {
+	if isClosed(in.done) {
+		return 0, context.Canceled
+	}
+	return in.file.Read(p)
+}
+
+func (in regularInput) Close() error { return in.file.Close() }
+
+// Open is like os.Open, but an interrupt ends the reading, and the wait for a file such as /dev/stdin or a named pipe.
 func (con *Console) Open(name string) (io.ReadCloser, error) {
 	if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() {
-		return os.Open(name)
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		return regularInput{f, con.done}, nil
 	}
 	f, err := Interruptibly(con, func() (*os.File, error) { return os.Open(name) })
 	if err != nil {

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 )
@@ -41,8 +40,8 @@ func (p *Progress) Track(r io.ReadCloser) io.ReadCloser {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes, p.total = 0, 0
-	if f, ok := r.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+	if f, ok := r.(regularInput); ok {
+		if info, err := f.file.Stat(); err == nil {
 			p.total = info.Size()
 		}
 	}

@@ -31,6 +31,11 @@ cannot verify accounts, so log in as the user in HOLT_SUPER then.
 Give it the endpoints of all members. It asks each of them, because a member that is cut off takes the others for dead.`
 }
 
+// PrintsExactly reports whether the output is a bundle.
+func (cmd *Doctor) PrintsExactly() bool {
+	return cmd.Bundle == cli.Stdio || strings.HasPrefix(cmd.Bundle, "/dev/")
+}
+
 // Run prints the findings, and fails if any is worse than a note.
 func (cmd *Doctor) Run(ctx context.Context, con *cli.Console) error {
 	urls := cmd.URLs()

@@ -41,7 +41,8 @@ func (s *Serve) Run(parsed *kong.Context, version cli.Version, con *cli.Console)
 	}
 	guard.RestrictUmask(cfg.DataDir)
 	con.Err = timedWriter{con.Err}
-	err = member.Run(cfg, member.Process{Version: string(version), CheckLog: checkInChild, Fatal: func(why error) {
+	log := cli.EscapeControls(os.Stderr)
+	err = member.Run(cfg, member.Process{Version: string(version), Log: log, CheckLog: checkInChild, Fatal: func(why error) {
 		fmt.Fprintln(con.Err, cli.FormatError("serve", why))
 		os.Exit(cli.ExitUnusable)
 	}})

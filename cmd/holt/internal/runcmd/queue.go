@@ -84,6 +84,9 @@ than 64 KiB. CMD keeps holt's standard input; only 'holt queue work' puts the da
 ` + runHelp
 }
 
+// PrintsExactly reports whether the output is raw data.
+func (cmd *queueTakeCmd) PrintsExactly() bool { return !cmd.JSON }
+
 // Run takes an item.
 func (cmd *queueTakeCmd) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	cmd.subcommand = "queue take"

@@ -67,6 +67,9 @@ The output file keeps its last good contents if holt is unreachable, a required 
 fails. With --watch, holt reports such a failure and keeps trying, and SIGHUP makes it read the template and render again.`
 }
 
+// PrintsExactly reports that the output is a file.
+func (*Render) PrintsExactly() bool { return true }
+
 // Run renders the template once or, with --watch, until it is interrupted.
 func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	hangups := make(chan os.Signal, 1)
@@ -84,7 +87,7 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		return cli.Usage(err)
 	}
 	if file == nil {
-		result, err := tmpl.Render(ctx, c, cmd.Consistency)
+		result, err := cmd.execute(ctx, con, c, tmpl)
 		if err != nil {
 			return err
 		}
@@ -206,15 +209,22 @@ func (cmd *Render) outputFile(con *cli.Console) (_ *renderedFile, err error) {
 }
 
 func (cmd *Render) parseTemplate(ctx context.Context, con *cli.Console) (*render.Template, error) {
-	if cmd.Template == cli.Stdio {
-		return render.Parse("stdin", con.Input(ctx))
-	}
-	f, err := con.Open(cmd.Template)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return render.Parse(cmd.Template, f)
+	return cli.Interruptibly(con, func() (*render.Template, error) {
+		if cmd.Template == cli.Stdio {
+			return render.Parse("stdin", con.Input(ctx))
+		}
+		f, err := con.Open(cmd.Template)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		return render.Parse(cmd.Template, f)
+	})
+}
+
+// execute renders the template. After an interrupt, it does not wait for a function of the template to return.
+func (cmd *Render) execute(ctx context.Context, con *cli.Console, c *client.Client, tmpl *render.Template) (*render.Result, error) {
+	return cli.Interruptibly(con, func() (*render.Result, error) { return tmpl.Render(ctx, c, cmd.Consistency) })
 }
 
 // renderReport is the output of render --json. With --watch, it is printed for each change.
@@ -226,7 +236,7 @@ type renderReport struct {
 
 // update renders the template, replaces the file if the result differs, and runs any reload that is due.
 func (cmd *Render) update(ctx context.Context, con *cli.Console, c *client.Client, tmpl *render.Template, file *renderedFile) error {
-	result, err := tmpl.Render(ctx, c, cmd.Consistency)
+	result, err := cmd.execute(ctx, con, c, tmpl)
 	if err != nil {
 		return err
 	}
@@ -261,6 +271,9 @@ func (cmd *Render) keepUpdating(ctx context.Context, con *cli.Console, update fu
 	}
 	for ctx.Err() == nil {
 		err := update()
+		if ctx.Err() != nil {
+			return // An abandoned execution may still use the template.
+		}
 		if err != nil {
 			report(err)
 			options.Timeout = min(max(2*options.Timeout, firstRenderRetry), maxRenderRetry)

@@ -133,7 +133,7 @@ func (cmd *Apply) parseSource(ctx context.Context, con *cli.Console, root znode.
 }
 
 func (cmd *Apply) readSource(ctx context.Context, con *cli.Console, root znode.Path) (*document.Tree, error) {
-	tree, err := cmd.parseSource(ctx, con, root)
+	tree, err := cli.Interruptibly(con, func() (*document.Tree, error) { return cmd.parseSource(ctx, con, root) })
 	switch {
 	case errors.As(err, new(*fs.PathError)):
 		return nil, err

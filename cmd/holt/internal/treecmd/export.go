@@ -74,6 +74,9 @@ type yamlOmissions struct {
 	Modes      int64 `json:"modes"`
 }
 
+// PrintsExactly reports whether the output is YAML, in which an escape could change a value.
+func (cmd *Export) PrintsExactly() bool { return cmd.Format == "yaml" }
+
 // Run exports the subtree.
 func (cmd *Export) Run(ctx context.Context, con *cli.Console) error {
 	if cmd.Format == "yaml" && (cmd.NoData || cmd.ToZookeeper != "") {

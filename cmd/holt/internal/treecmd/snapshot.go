@@ -44,6 +44,9 @@ type backupReport struct {
 	Bytes int64  `json:"bytes"`
 }
 
+// PrintsExactly reports that the output may be a backup.
+func (*snapshotSaveCmd) PrintsExactly() bool { return true }
+
 // Run saves a backup.
 func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	recipients, err := backup.ParseRecipients(cmd.Recipient)

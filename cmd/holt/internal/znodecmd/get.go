@@ -21,6 +21,9 @@ type Get struct {
 	Path string        `arg:"" help:"The znode, such as /app/config." completes:"znode" slash:"ok"`
 }
 
+// PrintsExactly reports whether the output is raw data.
+func (cmd *Get) PrintsExactly() bool { return !cmd.JSON && !cmd.Document }
+
 // Run prints the data.
 func (cmd *Get) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	at, err := cmd.Moment()

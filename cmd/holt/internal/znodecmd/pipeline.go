@@ -72,15 +72,24 @@ func (cmd *Pipeline) client(c *client.Client) (*client.Client, error) {
 	return c.Keyed(cmd.IdempotencyKey), nil
 }
 
+// maxLinesWithoutOp is the number of lines after which an input without any operation is taken for a wrong file.
+const maxLinesWithoutOp = 1000
+
 // sendLines sends every line of in that is not blank.
 func sendLines(p *client.Pipeline, in io.Reader) error {
 	defer p.CloseSend()
 	lines := bufio.NewScanner(in)
 	lines.Buffer(make([]byte, 0, 64<<10), cli.MaxInput)
 	number := 1
+	sent := 0
+	sawOp := false
 	for ; lines.Scan(); number++ {
 		if len(bytes.Trim(lines.Bytes(), " \t\r")) == 0 {
 			continue
+		}
+		sawOp = sawOp || bytes.Contains(lines.Bytes(), []byte(`"op"`))
+		if sent++; sent > maxLinesWithoutOp && !sawOp {
+			return cli.Usagef("the input is not a list of operations, because none of its first %d lines has the field op", maxLinesWithoutOp)
 		}
 		if err := p.SendText(lines.Bytes()); err != nil {
 			return nil // Receive reports the error

@@ -10,6 +10,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 )
 
 type Txn struct {
@@ -49,7 +50,10 @@ func (cmd *Txn) Run(ctx context.Context, con *cli.Console, c *client.Client) err
 	if err != nil {
 		return err
 	}
-	ops, err := parseOps(text)
+	ops, err := cli.Interruptibly(con, func() ([]wire.Op, error) { return parseOps(text) })
+	if errors.Is(err, client.TooLarge) {
+		return err
+	}
 	if err != nil {
 		return cli.Usage(fmt.Errorf("invalid operations: %w", err))
 	}
@@ -110,8 +114,16 @@ func parseOps(text []byte) ([]wire.Op, error) {
 	text = []byte(wire.WithoutMark(string(text)))
 	var txn wire.Txn
 	var into any = &txn
+	counted := string(text)
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
 		into = &txn.Ops
+		counted = `{"ops":` + counted
+	}
+	// Two bytes can decode to a whole op, so the size of the input does not bound the memory.
+	const maxValues = znode.MaxKeyedTxnWork * wire.MaxOpValues
+	if ops, values := wire.CountJSON(counted); ops > znode.MaxKeyedTxnWork || values > maxValues {
+		return nil, cli.LocalProblem(wire.TooLarge, "", "the input exceeds the limit of a transaction, which is %d ops and %d JSON values",
+			znode.MaxKeyedTxnWork, maxValues)
 	}
 	if err := wire.Decode(string(text), into); err != nil {
 		return nil, err
