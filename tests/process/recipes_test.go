@@ -523,3 +523,24 @@ func TestTheManualPipesNothingIntoAShellAndImportsNoFailedExport(t *testing.T) {
 	s.run(m.URL, `OLD=$HOLT_ENDPOINTS NEW=$HOLT_ENDPOINTS; echo '{"path":"/","data":""}' >pay.ndjson; ! { `+runbook+`; } && ! holt stat /teams/pay`)
 	s.run(m.URL, `OLD=$HOLT_ENDPOINTS NEW=$HOLT_ENDPOINTS; holt set --parents /teams/pay x && `+runbook)
 }
+
+func TestShellTakeRenewsALateClaimBeforeItRunsItsCommand(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	var renewed atomic.Bool
+	url := startBalancer(t, []*harness.Member{m}, shortenWait, func(r *http.Response) error {
+		switch r.Request.Method + " " + r.Request.URL.Path {
+		case "POST /v1/claims/jobs":
+			time.Sleep(4 * time.Second)
+		case "PUT /v1/claims/jobs/item-0000000000":
+			renewed.Store(true)
+		}
+		return nil
+	})
+	s := newRecipeShell(t)
+	s.run(url, `claim_seconds=29; put /jobs sweep && take /jobs echo >done`)
+	if got := s.read("done"); got != "sweep\n" || !renewed.Load() {
+		t.Errorf("the command printed %q with a renewed claim = %t, want sweep after a renewal", got, renewed.Load())
+	}
+}
