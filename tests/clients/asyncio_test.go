@@ -63,6 +63,7 @@ func TestThePythonPackageWorksWithTheOldestAndTheNewestPython(t *testing.T) {
 }
 
 // A leader is cut off at a random point between two renewals. Its body has been cancelled before its successor starts.
+// If only the responses are lost, the margin is small, because the leader's close arrives right after its body has ended.
 func TestACutOffAsyncioLeaderIsCancelledBeforeItsSuccessorStarts(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)

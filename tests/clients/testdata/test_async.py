@@ -351,17 +351,16 @@ class Cancellations(AsyncCase):
         del task
         await eventually(lambda: gc.collect() >= 0 and not holt_threads(), holt_threads)
 
-    async def test_a_program_that_exits_leaves_no_session(self):
+    async def test_a_program_that_exits_leaves_no_waiter(self):
+        """asyncio.run cancels the waiting task, and the program exits without closing its client."""
+        self.client.lock(self.path)
         program = f"""
 import asyncio, holt
-holt._async_threads.EXIT_WAIT = holt._lifetime.EXIT_WAIT = 60  # The machine may be busy.
+holt._async_threads.EXIT_WAIT = 60  # The machine may be busy.
 async def main():
     client = holt.AsyncClient(session_timeout={LONG_SESSION}, name={self.name!r})
-    async def hold():
-        async with client.lock({self.path!r}):
-            await asyncio.Future()
-    tasks = [asyncio.create_task(hold()) for _ in range(3)]
-    while not await client.exists({self.path!r}) or len(await client.children({self.path!r})) < 3:
+    waiter = asyncio.create_task(client.lock({self.path!r}))
+    while len(await client.children({self.path!r})) < 2:
         await asyncio.sleep(0.01)
 asyncio.run(main())
 """
