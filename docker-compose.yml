@@ -7,7 +7,7 @@
 #
 # ZooKeeper clients connect to 127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183. All ports are published on loopback only.
 #
-# HOLT_SEED=./FILE in .env gives a new cluster its first data, and this command wipes it. See docs/development.md.
+# HOLT_SEED=./FILE in .env gives a new cluster its first data, and this command wipes it. See docs/guides/development.md.
 #   docker compose --profile "*" down -v
 #
 # Warning: do not use this file in production. All members share one machine, and the default peer secret is public.

@@ -1,4 +1,4 @@
-# A minimal three-member holt cluster, without logins, TLS or backups. The Helm chart in kubernetes.md has those.
+# A minimal three-member holt cluster, without logins, TLS or backups. The chart in docs/operations/kubernetes.md has those.
 # Set the image below, create the peer secret, and apply this file:
 #   kubectl create secret generic holt --from-literal=peer="$(head -c 24 /dev/urandom | base64)"
 #   kubectl apply -f docs/kubernetes.yaml

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Shell functions for holt's HTTP API. recipes.md describes them. They need a POSIX shell, jq, and
-# curl 7.61 or later.
+# Shell functions for holt's HTTP API. docs/reference/shell-functions.md describes them.
+# They need a POSIX shell, jq, and curl 7.61 or later.
 #
 #     HOLT_ENDPOINTS=http://m1:7070,http://m2:7070,http://m3:7070
 #     . /usr/share/holt/recipes.sh

@@ -19,31 +19,31 @@ import (
 
 func manualRows(t *testing.T, page, heading string) [][]string {
 	t.Helper()
-	text, err := os.ReadFile("../docs/" + page)
+	text, err := os.ReadFile("../docs/reference/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return tour.Rows(t, string(text), heading)
 }
 
-// The table of errors in docs/http.md has a row for every error code, and agrees with the code on its HTTP status and
+// The table of errors in docs/reference/errors.md has a row for every error code, and agrees with the code on its HTTP status and
 // on whether it is retryable.
 func TestManualHasTheStatusOfEveryError(t *testing.T) {
 	kinds := maps.Clone(problemKinds)
-	for _, row := range manualRows(t, "http.md", "| code | status | meaning and remedy |") {
+	for _, row := range manualRows(t, "errors.md", "| code | status | meaning and remedy |") {
 		code := wire.Code(row[0])
 		status, retryable := tour.Quantities(t, row[1])[0], strings.HasSuffix(row[2], "Retryable.")
 		if want := kinds[code]; status != int64(want.status) || retryable != want.retryable {
-			t.Errorf("%s: docs/http.md has status %d and retryable %t, want %d and %t", code, status, retryable, want.status, want.retryable)
+			t.Errorf("%s: docs/reference/errors.md has status %d and retryable %t, want %d and %t", code, status, retryable, want.status, want.retryable)
 		}
 		delete(kinds, code)
 	}
 	for code := range kinds {
-		t.Errorf("docs/http.md has no row for %s", code)
+		t.Errorf("docs/reference/errors.md has no row for %s", code)
 	}
 }
 
-// The limits in docs/limits.md that have no field in GET /v1/limits equal the constants in the code. The limits that
+// The limits in docs/reference/limits.md that have no field in GET /v1/limits equal the constants in the code. The limits that
 // GET /v1/limits reports are checked by TestManualHasTheLimitsOfAMember in package tests.
 func TestManualHasTheUnreportedLimits(t *testing.T) {
 	constants := map[string][]int64{
@@ -59,7 +59,7 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 		"Quotas":                                                    {znode.MaxQuotas},
 		"Records of ended sessions":                                 {znode.MaxTombstones},
 
-		"Znodes of a [document](documents.md), or of all that a transaction checks, counting ephemerals": {znode.MaxDocumentZnodes},
+		"Znodes of a [document](../guides/documents.md), or of all that a transaction checks, counting ephemerals": {znode.MaxDocumentZnodes},
 
 		"JSON values in a transaction, or in a line of a pipeline or an import": {maxJSONValues, maxOpValues},
 
@@ -74,16 +74,16 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 			continue
 		}
 		if got, want := tour.Quantities(t, row[1]), constants[row[0]]; !slices.Equal(got, want) {
-			t.Errorf("%s: docs/limits.md has %d, want %d", row[0], got, want)
+			t.Errorf("%s: docs/reference/limits.md has %d, want %d", row[0], got, want)
 		}
 		delete(constants, row[0])
 	}
 	for name := range constants {
-		t.Errorf("docs/limits.md has no row %q", name)
+		t.Errorf("docs/reference/limits.md has no row %q", name)
 	}
 }
 
-// The formulas in docs/limits.md give the same request limits as the code when a znode may hold more than 1 MiB.
+// The formulas in docs/reference/limits.md give the same request limits as the code when a znode may hold more than 1 MiB.
 func TestManualHasTheLimitsOfLargeRequests(t *testing.T) {
 	for _, d := range []int64{znode.DefaultDataBytes + 1, 5 << 20, znode.MaxDataBytes} {
 		for _, row := range manualRows(t, "limits.md", "| limit | with a value D above 1 MiB |") {
@@ -102,7 +102,7 @@ func TestManualHasTheLimitsOfLargeRequests(t *testing.T) {
 				continue // See TestManualHasTheLimitOfALargeRequest in the package of that port.
 			}
 			if !matches {
-				t.Errorf("%s: docs/limits.md has %q, which is not the limit for D = %d", row[0], row[1], d)
+				t.Errorf("%s: docs/reference/limits.md has %q, which is not the limit for D = %d", row[0], row[1], d)
 			}
 		}
 	}

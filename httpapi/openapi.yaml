@@ -15,7 +15,7 @@ info:
     applied (2xx), unknown (500, 504, or no response from holt), or not applied (any other status). After an unknown
     outcome, repeat the request with the same `Idempotency-Key`: the write is applied at most once, and the response
     reports its outcome. Imports, large reverts and lock requests have several steps, and can fail after some were
-    applied. `If-Match: *` does not keep a retry from being applied again. See "When to retry" in docs/guarantees.md.
+    applied. `If-Match: *` does not keep a retry from being applied again. See "When to retry" in docs/reference/guarantees.md.
 
     Requests that are harmless to repeat also accept an `Idempotency-Key`, and ignore it: all reads, keepalives,
     `POST /v1/sync`, `POST /v1/cluster/upgrade` and setting a session watch. Other routes reject the header unless they

@@ -21,7 +21,7 @@ func (g modelGrants) allow(user, letters string) bool {
 	return g == nil || user == "root" || strings.Trim(letters, g[user]+g[""]) == ""
 }
 
-// policyModel is a naive model of permissions, written from docs/security.md. It shares no code with the server.
+// policyModel is a naive model of permissions, written from docs/reference/permissions.md. It shares no code with the server.
 type policyModel struct {
 	znodes   map[string]modelGrants // the ACL of each znode
 	policies map[string]modelGrants

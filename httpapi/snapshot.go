@@ -163,7 +163,7 @@ func notEmpty(s service.View) error {
 // restoreTooLarge describes a backup that exceeds MaxRestoreBytes. size is -1 if it is unknown.
 func restoreTooLarge(size int64) *problem {
 	return tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes; "+
-		"to load the znodes of a larger one, see docs/backups.md#a-backup-that-is-too-large-to-restore", MaxRestoreBytes, size)
+		"to load the znodes of a larger one, see docs/runbooks/large-backup.md", MaxRestoreBytes, size)
 }
 
 // readBackup reads and validates the body.

@@ -328,7 +328,7 @@ func TestAWriteForAnotherLineageIsRefused(t *testing.T) {
 func TestOversizedBackupErrorLinksToTheManual(t *testing.T) {
 	c := start(t).dial()
 	c.sendLines("PUT /v1/snapshot HTTP/1.1", "Host: localhost", fmt.Sprint("Content-Length: ", int64(httpapi.MaxRestoreBytes+1)), "")
-	if p := c.readResponse("PUT").fails(413, wire.TooLarge); !strings.Contains(p.Detail, "docs/backups.md#") {
+	if p := c.readResponse("PUT").fails(413, wire.TooLarge); !strings.Contains(p.Detail, "docs/runbooks/large-backup.md") {
 		t.Errorf("the detail is %q, want a link to the manual", p.Detail)
 	}
 }

@@ -44,7 +44,7 @@ func secondClusterTask(problem string) background.Task {
 var foreignCallerTask = background.Task{
 	Name: "lineage", Problem: "a member of another cluster counts this member as its own, so this may be a second cluster",
 	Action: command.CompareAdvice + "; if the caller has that data, stop this member, and start the other members of the caller's " +
-		"cluster (see docs/troubleshooting.md#a-second-cluster); if this member has it, stop the caller, " + command.RejoinAdvice,
+		"cluster (see docs/runbooks/second-cluster.md); if this member has it, stop the caller, " + command.RejoinAdvice,
 	Lapse: 10 * rivalCheckPause,
 }
 

@@ -262,7 +262,7 @@ func TestSnapshotSaveRefusesATerminal(t *testing.T) {
 	}
 }
 
-// The test follows "A full tree" in docs/troubleshooting.md. snapshot inspect names the parent of the znodes that fill
+// The test follows docs/runbooks/full-tree.md. snapshot inspect names the parent of the znodes that fill
 // the tree, and writes succeed again after rm has deleted them.
 func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
 	tier.Slow(t)

@@ -16,7 +16,7 @@ import (
 	"holt/tests/tier"
 )
 
-// The commands in docs/from-etcd-consul.md, run verbatim, import the exports of etcd and Consul and a JSON dump.
+// The commands in docs/operations/from-etcd-consul.md, run verbatim, import the exports of etcd and Consul and a JSON dump.
 func TestDocumentedCommandsImportTheExportsOfOtherTools(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "jq")
@@ -81,15 +81,19 @@ func TestImportAdvisesToConvertAForeignExport(t *testing.T) {
 	}
 }
 
-// docs/from-etcd-consul.md exports with an empty prefix, and its equivalent of "etcdctl watch --rev N" prints the event
+// docs/operations/from-etcd-consul.md exports with an empty prefix, and the equivalent of "etcdctl watch --rev N" prints the event
 // at zxid N first.
 func TestTheEtcdGuideExportsAllKeysAndWatchesFromTheSameRevision(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "from-etcd-consul.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations", "from-etcd-consul.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page), "etcdctl get --prefix '' ") {
 		t.Error("the page lacks an export with an empty prefix, which is needed because a key need not begin with a slash")
+	}
+	page, err = os.ReadFile(filepath.Join("..", "..", "docs", "reference", "etcd-consul-equivalents.md"))
+	if err != nil {
+		t.Fatal(err)
 	}
 	row := regexp.MustCompile("--rev (\\d+)` \\| `holt (watch [^`]+)`").FindStringSubmatch(string(page))
 	if row == nil {
@@ -110,7 +114,7 @@ func TestTheEtcdGuideExportsAllKeysAndWatchesFromTheSameRevision(t *testing.T) {
 // output.
 func runDocumentedCommand(t *testing.T, name, export string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "from-etcd-consul.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations", "from-etcd-consul.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-# Prometheus configuration for the cluster in docker-compose.yml. docs/production.md has one for a cluster with TLS and logins.
+# Prometheus configuration for the cluster in docker-compose.yml. docs/operations/production.md has one for a cluster with TLS and logins.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

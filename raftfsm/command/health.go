@@ -40,12 +40,12 @@ const (
 
 // LastCopyAdvice says how to save the tree of a member that has outlived its cluster.
 const LastCopyAdvice = "that directory may hold the last copy of the old data: to export it, stop the member, run 'holt recover' on a " +
-	"copy of the directory, start the member on that copy, and run 'holt export' (see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster)"
+	"copy of the directory, start the member on that copy, and run 'holt export' (see docs/runbooks/second-cluster.md#export-the-data-of-a-wiped-cluster)"
 
 // CompareAdvice is the first step of every remedy that gives up one of two clusters. No member can tell which of them the
 // operator needs, not even one that has given way.
 const CompareAdvice = "first find out which cluster has the current data: compare the output of 'holt export' from a member of each, " +
-	"because an empty cluster can have the higher zxid (if a member refuses, see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster)"
+	"because an empty cluster can have the higher zxid (if a member refuses, see docs/runbooks/second-cluster.md#export-the-data-of-a-wiped-cluster)"
 
 // The remedies for CauseOtherCluster, CauseLineageMismatch and CauseSecondCluster.
 const (

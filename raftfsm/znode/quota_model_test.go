@@ -22,7 +22,7 @@ func naiveUsage(s *State, root string) (u Usage) {
 	return u
 }
 
-// naiveSize adds up the table in docs/quotas.md.
+// naiveSize adds up the table in docs/reference/quotas.md.
 func naiveSize(s *State) int64 {
 	size := 0
 	for n := range s.Tree.All() {

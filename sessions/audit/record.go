@@ -16,7 +16,7 @@ import (
 const ResultOK = "ok"
 
 // Record is one line of the audit log. It has no field for data, passwords, hashes, tokens or session IDs, because
-// reading the log must not grant any access. docs/metrics.md describes the fields for operators.
+// reading the log must not grant any access. docs/reference/logs.md describes the fields for operators.
 type Record struct {
 	// Time and Member are filled in by Log.Record.
 	Time   time.Time `json:"time"`

@@ -307,18 +307,18 @@ func TestTheAlertRulesAndTheDashboardMatchTheirSourceFiles(t *testing.T) {
 	}
 }
 
-// docs/kubernetes.md has a table that maps the values of Bitnami's chart to those of holt's chart. Each value in holt's
+// docs/reference/bitnami.md has a table that maps the values of Bitnami's chart to those of holt's chart. Each value in holt's
 // column must exist in values.schema.json.
 func TestTheValuesOfTheManualExist(t *testing.T) {
 	t.Parallel()
 	schema := parse(t, readFile(t, chartDir, "values.schema.json"))
-	_, table, _ := strings.Cut(readFile(t, bin.Root, "docs/kubernetes.md"), "| Bitnami | holt |")
+	_, table, _ := strings.Cut(readFile(t, bin.Root, "docs/reference/bitnami.md"), "| Bitnami | holt |")
 	checked := 0
 	for _, row := range regexp.MustCompile(`(?m)^\|.*\|(.*)\|$`).FindAllStringSubmatch(table, -1) {
 		for _, value := range regexp.MustCompile("`([a-z][A-Za-z_.]*)[`=]").FindAllStringSubmatch(row[1], -1) {
 			checked++
 			if schema.at("properties "+strings.ReplaceAll(value[1], ".", " properties ")).value == nil {
-				t.Errorf("docs/kubernetes.md names the value %s, which values.schema.json lacks", value[1])
+				t.Errorf("docs/reference/bitnami.md names the value %s, which values.schema.json lacks", value[1])
 			}
 		}
 	}

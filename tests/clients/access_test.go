@@ -75,7 +75,7 @@ func openProxy(t *testing.T, heading, frame string, addresses []string, args ...
 	t.Helper()
 	program := filepath.Join(bin.Root, ".cache", "bin", strings.ToLower(heading))
 	needs.Program(t, program)
-	_, settings, _ := strings.Cut(readPage(t, "proxies.md"), "\n## "+heading+"\n\n")
+	_, settings, _ := strings.Cut(readPage(t, "operations/proxies.md"), "\n## "+heading+"\n\n")
 	settings, _, _ = strings.Cut(settings, "\n\n")
 	address := bin.NewMember(t, heading).HTTPAddr
 	settings = strings.NewReplacer("m1:7070", addresses[0], "m2:7070", addresses[1], "m3:7070", addresses[2],

@@ -13,22 +13,21 @@ import (
 	"holt/tests/harness"
 )
 
-// On SIGTERM, the Python and Node.js election examples in docs/clients.md exit with status 0 and leave the election, both as
+// On SIGTERM, the Python and Node.js election examples of the manual exit with status 0 and leave the election, both as
 // leader and as standby.
 func TestTheManualsProgramsStopCleanly(t *testing.T) {
 	t.Parallel()
-	page := readPage(t, "clients.md")
-	block := func(heading, language string) string {
-		_, section, _ := strings.Cut(page, "# "+heading+"\n")
+	block := func(page, heading, language string) string {
+		_, section, _ := strings.Cut(readPage(t, page), "# "+heading+"\n")
 		return codeBlocks(section, language)[0]
 	}
 	inPython := "import holt\nclient = holt.Client(session_timeout=600)\ndef run_next_job(): return True\n" +
-		block("Stop cleanly", "python") + block("Leader election", "python")
+		block("guides/python.md", "Stop cleanly", "python") + block("guides/python.md", "Leader election", "python")
 	inNode := `import { Client } from "holt-client";
 import { setTimeout as sleep } from "node:timers/promises";
 const holt = new Client({ sessionTimeout: 600_000 });
 const runJobs = (signal) => sleep(600_000, null, { signal });
-` + block("Stop cleanly", "js")
+` + block("guides/typescript.md", "Stop cleanly", "js")
 	m := bin.NewMember(t, "a").Start().Ready()
 	awaitCandidates := func(n int) {
 		t.Helper()

@@ -71,15 +71,17 @@ func TestLiveDocumentShowsOnlyWholeGoodReleases(t *testing.T) {
 	})
 }
 
-// The first Python and TypeScript examples in docs/documents.md run against a member and print the expected values.
+// The Python example in docs/guides/documents.md and the TypeScript example in docs/reference/documents.md run against a
+// member and print the expected values.
 func TestTheDocumentsPageExamplesRun(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
-	page := readPage(t, "documents.md")
-	check(t, os.WriteFile(filepath.Join(project, "documents.ts"), []byte(codeBlocks(page, "ts")[0]), 0o644))
+	inPython := codeBlocks(readPage(t, "guides/documents.md"), "python")[0]
+	inTypeScript := codeBlocks(readPage(t, "reference/documents.md"), "ts")[0]
+	check(t, os.WriteFile(filepath.Join(project, "documents.ts"), []byte(inTypeScript), 0o644))
 	check(t, shell(project, `"$ROOT/httpapi/clients/typescript/node_modules/.bin/tsc" --strict --skipLibCheck --target es2022 --module nodenext documents.ts`))
 	m := bin.NewMember(t, "a").Start().Ready()
-	for _, args := range [][]string{{python(), "-c", codeBlocks(page, "python")[0]}, {"node", "documents.js"}} {
+	for _, args := range [][]string{{python(), "-c", inPython}, {"node", "documents.js"}} {
 		_, err := m.Client().PutDocument(t.Context(), "/app", "db: {host: db.internal, port: 5432}", client.DocumentOptions{})
 		check(t, err)
 		if out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, args[0], args[1:]...).CombinedOutput(); err != nil || string(out) != "db.internal\n6432\n" {

@@ -62,10 +62,10 @@ func runExamples(t *testing.T, name string, args ...string) {
 	t.Helper()
 	m := bin.NewMember(t, "a").Start().Ready()
 	out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, name, args...).CombinedOutput()
-	const want = `printing true
+	const want = `colour blue
 leader 10.0.0.1:80
+printing true
 registered 10.0.0.1:80
-colour blue
 changed /app/counter
 changed /app/counter
 created /app/job-0000000001
@@ -78,11 +78,11 @@ deleted /app/counter
 	requireSuccess(t, "reading /app/printed, which the examples create,", err)
 }
 
-// The Python examples in docs/clients.md run as one program and print the expected output. The section Recipes must
+// The Python examples in docs/guides/python.md run as one program and print the expected output. The section Recipes must
 // have four examples of at most five lines each.
 func TestTheManualsPythonExamplesRun(t *testing.T) {
 	t.Parallel()
-	writeExamples(t, "clients.md", "python", "examples.py", `
+	writeExamples(t, "guides/python.md", "python", "examples.py", `
 def print_page(fencing_token): print("printing", str(fencing_token > 0).lower())
 def run_next_job(): print("leader", client.leader("/scheduler").value.data.decode())
 def serve(): print("registered", client.members("/services/api").value["host-1"].decode())
@@ -90,11 +90,26 @@ def serve(): print("registered", client.members("/services/api").value["host-1"]
 	runExamples(t, python(), "examples.py")
 }
 
-// The TypeScript examples in docs/clients.md compile without Node's type declarations, run as one program and print the
+// The Python example in docs/guides/locks.md prints each page with the lock's fencing token.
+func TestTheLocksPageExampleRuns(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	program := `import holt
+client, pages = holt.Client(), ["a", "b"]
+def print_page(page, fencing_token): print(page, fencing_token > 0)
+` + codeBlocks(readPage(t, "guides/locks.md"), "python")[0]
+	m := bin.NewMember(t, "a").Start().Ready()
+	const want = "a True\nb True\n"
+	if out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, python(), "-c", program).CombinedOutput(); err != nil || string(out) != want {
+		t.Errorf("the example ended with %v and printed %q, want %q", err, out, want)
+	}
+}
+
+// The TypeScript examples in docs/guides/typescript.md compile without Node's type declarations, run as one program and print the
 // expected output. The section Recipes must have four examples of at most five lines each.
 func TestTheManualsTypeScriptExamplesRun(t *testing.T) {
 	t.Parallel()
-	writeExamples(t, "clients.md", "ts", "examples.ts", `
+	writeExamples(t, "guides/typescript.md", "ts", "examples.ts", `
 async function printPage(job: { fencingToken: number; signal: AbortSignal }) { console.log("printing", job.fencingToken > 0); }
 async function runJobs(_: AbortSignal) { console.log("leader", (await holt.leader("/scheduler")).value?.text); }
 async function serve() { console.log("registered", (await holt.members("/services/api")).value.get("host-1")); }
@@ -103,7 +118,7 @@ async function serve() { console.log("registered", (await holt.members("/service
 	runExamples(t, "node", "examples.js")
 }
 
-// In Chromium, the first HTML example of docs/clients.md shows changes of a value from another origin, even after a member
+// In Chromium, the first HTML example of docs/guides/browsers.md shows changes of a value from another origin, even after a member
 // is killed. Locks, transactions and registrations of the TypeScript client also work in the browser.
 func TestTypeScriptClientInABrowser(t *testing.T) {
 	t.Parallel()
@@ -115,7 +130,7 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	t.Cleanup(site.Close)
 	cluster := bin.NewCluster(t, 3, map[string]string{"HOLT_CORS_ORIGINS": site.URL}).Start()
 	endpoints := strings.Join(cluster.URLs(0), ",")
-	html := strings.ReplaceAll(codeBlocks(readPage(t, "clients.md"), "html")[0], "http://127.0.0.1:7070", endpoints)
+	html := strings.ReplaceAll(codeBlocks(readPage(t, "guides/browsers.md"), "html")[0], "http://127.0.0.1:7070", endpoints)
 	check(t, os.WriteFile(filepath.Join(project, "page.html"), []byte(html), 0o644))
 	setColour := func(colour string) {
 		t.Helper()
@@ -150,7 +165,7 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	}
 }
 
-// The HTML examples of docs/clients.md close their streams when they enter the browser's back/forward cache. When they
+// The HTML examples of docs/guides/browsers.md close their streams when they enter the browser's back/forward cache. When they
 // return, they show the changes that they have missed.
 func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 	t.Parallel()
@@ -168,7 +183,7 @@ func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 	t.Cleanup(browser.Close)
 	check(t, os.WriteFile(filepath.Join(project, "elsewhere.html"), []byte("<!doctype html>Elsewhere"), 0o644))
 
-	for i, html := range codeBlocks(readPage(t, "clients.md"), "html") {
+	for i, html := range codeBlocks(readPage(t, "guides/browsers.md"), "html") {
 		var streams atomic.Int64
 		p := newProxy(t, m)
 		proxies{p}.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -201,13 +216,13 @@ func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 }
 
 // If the connection breaks between a reset event and the state that should follow it, the EventSource example of
-// docs/clients.md opens a new stream and shows the state. A resumed stream would not repeat the reset.
+// docs/guides/browsers.md opens a new stream and shows the state. A resumed stream would not repeat the reset.
 func TestEventSourceExampleOutlastsAnInterruptedReset(t *testing.T) {
 	t.Parallel()
 	if ui.Program() == nil {
 		needs.Program(t, "chromium")
 	}
-	html := strings.ReplaceAll(codeBlocks(readPage(t, "clients.md"), "html")[1], "http://127.0.0.1:7070", "")
+	html := strings.ReplaceAll(codeBlocks(readPage(t, "guides/browsers.md"), "html")[1], "http://127.0.0.1:7070", "")
 	const open = "retry: 10\nid: 1\nevent: open\ndata: {}\n\n"
 	var interrupted atomic.Bool
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -136,7 +136,7 @@ func TestPythonPackageInstallsFromAClone(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	install := documentedInstallation(t, "clients.md", `pip install "git.*`)
+	install := documentedInstallation(t, "guides/python.md", `pip install "git.*`)
 	check(t, shell(t.TempDir(), `
 		"$PYTHON" -m `+install+` --quiet --no-index --no-build-isolation --target site
 		HOLT_ENDPOINTS=`+m.URL+` PYTHONPATH=site "$PYTHON" -c 'import holt; holt.Client().put("/greeting", "hello")'`))
@@ -161,9 +161,9 @@ func TestTypeScriptPackageInstallsFromAClone(t *testing.T) {
 		name, page, pattern string
 		versions            []string
 	}{
-		{"tarball", "clients.md", tarball, []string{"10", "11", "12"}},
+		{"tarball", "guides/typescript.md", tarball, []string{"10", "11", "12"}},
 		{"README", "../httpapi/clients/typescript/README.md", tarball, []string{"12"}},
-		{"git URL", "clients.md", `npm install git\+file:[\w/]+`, []string{"10", "11"}},
+		{"git URL", "reference/packages.md", `npm install git\+file:[\w/]+`, []string{"10", "11"}},
 	} {
 		for _, version := range tt.versions {
 			t.Run(tt.name+" with npm "+version, func(t *testing.T) {

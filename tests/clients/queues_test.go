@@ -62,12 +62,14 @@ func shellRecipes(t *testing.T) string {
 	return readPage(t, "recipes.sh") + "H=${HOLT_ENDPOINTS%%,*}/v1\n"
 }
 
-// The Python and TypeScript examples in docs/queues.md print the expected output. The shell recipes in docs/recipes.sh
-// renew the claim of a long job, and can take an item from a queue that has reached its hard quota.
+// The Python and TypeScript examples in docs/guides/queues.md and docs/guides/partitions.md print the expected output.
+// The shell recipes in docs/recipes.sh renew the claim of a long job, and can take an item from a queue that has reached
+// its hard quota.
 func TestTheQueuesPageExamplesRun(t *testing.T) {
 	t.Parallel()
 	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + bin.NewMember(t, "a").Start().Ready().URL}
-	examples := func(language string) string { return strings.Join(codeBlocks(readPage(t, "queues.md"), language), "") }
+	pages := readPage(t, "guides/queues.md") + readPage(t, "guides/partitions.md")
+	examples := func(language string) string { return strings.Join(codeBlocks(pages, language), "") }
 	for want, args := range map[string][]string{
 		"SWEEP\n3\n": {python(), "-c", "import holt, time\nclient, me = holt.Client(), 'a'\n" + examples("python") +
 			"def process_batch(partition, token): raise SystemExit(print(partition))\nserve(3)"},

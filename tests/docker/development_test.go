@@ -29,10 +29,10 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// developmentExample returns the first YAML block after a heading of docs/development.md.
+// developmentExample returns the first YAML block after a heading of docs/guides/development.md.
 func developmentExample(t *testing.T, heading string) string {
 	t.Helper()
-	found := regexp.MustCompile("(?s)## " + heading + ".*?```yaml\n(.*?)```").FindStringSubmatch(readPage(t, "docs/development.md"))
+	found := regexp.MustCompile("(?s)## " + heading + ".*?```yaml\n(.*?)```").FindStringSubmatch(readPage(t, "docs/guides/development.md"))
 	if found == nil {
 		t.Fatalf("the manual has no example under %q", heading)
 	}

@@ -73,7 +73,7 @@ func (p userProject) followReadme() {
 func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 	p, first := newClone(t), cluster(t).Members[0]
 	p.followReadme()
-	for _, section := range strings.Split(readPage(t, "docs/development.md"), "\n## ")[1:] {
+	for _, section := range strings.Split(readPage(t, "docs/guides/development.md"), "\n## ")[1:] {
 		switch heading, _, _ := strings.Cut(section, "\n"); heading {
 		case "Run your application beside the cluster":
 			p.shell(`printf 'FROM holt\nCMD ["get", "/colour"]' | docker build --tag=my-app -`)
@@ -113,7 +113,7 @@ func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 			if got := must(t, "run", "--rm", "--network="+network, "holt", "get", "--endpoints=http://holt:7070", "/app/mode"); got != "strict" {
 				t.Errorf("another container read %q from /app/mode, want the seed's value, strict", got)
 			}
-		case "Test against it": // The fixtures start their own servers, and tests/clients runs them.
+		case "Adapt the compose file": // It has no commands to follow.
 		default:
 			t.Errorf("the test does not know the section %q", heading)
 		}

@@ -1,6 +1,6 @@
 package mutations
 
-// faults lists the mutations by subject. Every section of docs/guarantees.md is a subject.
+// faults lists the mutations by subject. Every section of docs/reference/guarantees.md is a subject.
 var faults = map[string][]mutation{
 	"When to retry": {{
 		name: "a write without a key is copied",

@@ -187,7 +187,7 @@ func TestEveryMutationNamesAnExistingTest(t *testing.T) {
 
 func TestEverySectionOfTheGuaranteesHasAMutation(t *testing.T) {
 	tier.Long(t)
-	page, err := os.ReadFile(filepath.Join(repository, "docs/guarantees.md"))
+	page, err := os.ReadFile(filepath.Join(repository, "docs/reference/guarantees.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,6 +56,19 @@ func allPages(t *testing.T) []string {
 	return pages
 }
 
+// manualPages returns the pages of the manual, without the design documents, as paths relative to docs.
+func manualPages(t *testing.T) []string {
+	t.Helper()
+	var names []string
+	for _, page := range allPages(t) {
+		name, inDocs := strings.CutPrefix(page, filepath.Join(bin.Root, "docs")+"/")
+		if inDocs && !strings.HasPrefix(name, "design/") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // Every link to a heading, in the same page or another, names a heading that exists.
 func TestTheLinksToHeadingsLeadSomewhere(t *testing.T) {
 	checked := 0

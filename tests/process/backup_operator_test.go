@@ -104,7 +104,7 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 	return found
 }
 
-// The steps in docs/backups.md leave a new cluster awaiting data if the backup is missing, or if the access file is
+// The steps in docs/runbooks/large-backup.md leave a new cluster awaiting data if the backup is missing, or if the access file is
 // missing or has no rules. With both files, they restore the data and its policy, even if the regular export of the rules
 // has run on the new cluster. Without their first and last command, they need no access file.
 func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
@@ -118,7 +118,7 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		return m
 	}
 	o.env["HOLT_ENDPOINTS"] = newMember("lost").Start().Ready().URL
-	saveRules := manualText(t, "backups.md", "Save the rules regularly with `(.*?)`")
+	saveRules := manualText(t, "runbooks/large-backup.md", "Save the rules regularly with `(.*?)`")
 	o.must("holt set /app kept && holt policy set /app group:pay:cdrwa && holt snapshot save backup && " + saveRules)
 
 	awaitsData := func() bool {
@@ -132,7 +132,7 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		harness.Eventually(t, harness.SettleTime, "the new cluster awaits data", awaitsData)
 	}
 	rebuild("rebuilt")
-	steps := manualText(t, "backups.md", `(?s)enough memory for the whole tree:\s+(.*?)\n\n`)
+	steps := manualText(t, "runbooks/large-backup.md", `(?s)enough memory for the whole tree:\s+(.*?)\n\n`)
 	o.wantFailure(steps, "no such file")
 	if !awaitsData() {
 		t.Fatal("the cluster serves an empty tree after the export has failed, want it to await data")

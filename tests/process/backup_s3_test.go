@@ -57,7 +57,7 @@ func startMinIO(t *testing.T) harness.Env {
 	return env
 }
 
-// This is the runbook "Rebuild a lost cluster" in docs/backups.md. The restore brings back data, accounts, policies and
+// This is the runbook docs/runbooks/lost-cluster.md. The restore brings back data, accounts, policies and
 // quotas, but no sessions, and fencing tokens keep increasing. The new cluster deletes none of the old backups.
 func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 	tier.Long(t)

@@ -3,6 +3,7 @@ package process
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,12 @@ import (
 
 // examplesTime limits the examples of one page.
 const examplesTime = 4 * time.Minute
+
+// recipePages are the guides whose examples use the shell scripts in docs, or show how to do without the holt command.
+var recipePages = []string{
+	"guides/barriers.md", "guides/counters.md", "guides/master-worker.md", "guides/queues-with-curl.md", "guides/reload.md",
+	"guides/service-discovery.md", "guides/shell-locks.md", "guides/shell-scripts.md", "guides/watches.md",
+}
 
 // Every example under docs/ prints the output that its page shows. Each page runs as one bash script in an empty directory, with holt
 // on the PATH and a new member at the default address. A page whose first command is "holt serve" starts its own member.
@@ -33,13 +40,8 @@ func TestTheManualsExamplesWorkInZsh(t *testing.T) {
 
 // runManual passes the examples of each page to run, in a subtest.
 func runManual(t *testing.T, run func(t *testing.T, page, dir, setUp string, steps []tour.Step, limit time.Duration)) {
-	files, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	commands := 0
-	for _, file := range files {
-		name := filepath.Base(file)
+	for _, name := range manualPages(t) {
 		steps := tour.Steps(readFile(t, "docs/"+name))
 		if len(steps) == 0 {
 			continue
@@ -50,9 +52,9 @@ func runManual(t *testing.T, run func(t *testing.T, page, dir, setUp string, ste
 			switch {
 			case name == "tutorial.md":
 				setUp = afterTheTour(t)
-			case name == "recipes.md":
+			case slices.Contains(recipePages, name):
 				setUp += startMember(t, "holt serve") + fmt.Sprintf("cp %q/docs/*.sh .\n", bin.Root)
-			case name == "documents.md":
+			case name == "guides/documents.md" || name == "reference/documents.md":
 				setUp += startThreeMembers(t)
 			case !strings.HasPrefix(steps[0].Command, "holt serve"):
 				setUp += startMember(t, "holt serve")
@@ -113,7 +115,7 @@ func runExamplesInZsh(t *testing.T, page, dir, setUp string, steps []tour.Step, 
 // compareExamples runs a script that contains the steps, and compares its output with theirs.
 func compareExamples(t *testing.T, page, dir, script string, steps []tour.Step, limit time.Duration) {
 	t.Helper()
-	log := harness.NewLog(t, page)
+	log := harness.NewLog(t, filepath.Base(page))
 	if code := bin.Shell(t, log, dir, script).Exit(limit); code == 99 {
 		t.Fatal("could not create a network namespace for the shell")
 	}

@@ -64,7 +64,7 @@ func (e *externalWorkspace) publish(dir string) {
 	e.run(dir, "git", "tag", "v1.2.3")
 }
 
-// The commands in docs/go-client.md set up a separate module that fetches holt from a git host. The tutorial's program
+// The commands in docs/guides/go.md set up a separate module that fetches holt from a git host. The page's program
 // runs in that module.
 func TestAnExternalModuleCanUseTheGoClient(t *testing.T) {
 	tier.Long(t)
@@ -75,7 +75,7 @@ func TestAnExternalModuleCanUseTheGoClient(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(e.root, "hello"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	_, lines, ok := strings.Cut(readFile(t, "docs/go-client.md"), "```sh\n")
+	_, lines, ok := strings.Cut(readFile(t, "docs/guides/go.md"), "```sh\n")
 	if !ok {
 		t.Fatal("the manual has no lines for go.mod")
 	}
@@ -86,9 +86,9 @@ func TestAnExternalModuleCanUseTheGoClient(t *testing.T) {
 	if _, err := m.Client().Create(t.Context(), "/colour", []byte("green"), client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	writeProgram(t, strings.ReplaceAll(readFile(t, "docs/tutorial.md"), "127.0.0.1:7070", m.HTTPAddr), filepath.Join(e.root, "hello", "cmd"))
+	writeProgram(t, strings.ReplaceAll(readFile(t, "docs/guides/go.md"), "127.0.0.1:7070", m.HTTPAddr), filepath.Join(e.root, "hello", "cmd"))
 	if out := e.run("hello", "go", "run", "./cmd"); out != "was green - changed: true\n" {
-		t.Errorf("the tutorial's program printed %q, want it to report that it changed the value green", out)
+		t.Errorf("the page's program printed %q, want it to report that it changed the value green", out)
 	}
 }
 
@@ -108,18 +108,23 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	}
 }
 
-// Every Go block in the pages on the client, locks, recipes and queues also appears in an example or in the demo, which
-// other tests run.
+// Every Go snippet in the guides also appears in an example or in the demo, which other tests run. A complete program is
+// no snippet, and TestAnExternalModuleCanUseTheGoClient runs it.
 func TestTheManualsGoSnippetsAppearInExamples(t *testing.T) {
 	examples := unindented(readFile(t, "httpapi/client/example_test.go") + readFile(t, "httpapi/client/recipes/example_test.go") +
 		readFile(t, "cmd/holt/demo/worker.go") + readFile(t, "cmd/holt/demo/master.go"))
-	pages := readFile(t, "docs/go-client.md") + readFile(t, "docs/locks.md") + readFile(t, "docs/recipes.md") + readFile(t, "docs/queues.md")
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages, -1)
+	var pages strings.Builder
+	for _, name := range manualPages(t) {
+		if strings.HasPrefix(name, "guides/") {
+			pages.WriteString(readFile(t, "docs/"+name))
+		}
+	}
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages.String(), -1)
 	if len(blocks) < 5 {
 		t.Fatalf("found %d Go blocks in the manual, want at least 5", len(blocks))
 	}
 	for _, block := range blocks {
-		if !strings.Contains(examples, unindented(block[1])) {
+		if !strings.HasPrefix(block[1], "package main") && !strings.Contains(examples, unindented(block[1])) {
 			t.Errorf("no example contains this block of the manual:\n%s", block[1])
 		}
 	}

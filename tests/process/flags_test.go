@@ -1,7 +1,6 @@
 package process
 
 import (
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ var (
 )
 
 // Every flag that the manual mentions for a subcommand must exist. The test checks the example invocations on all pages
-// and the subcommand's row in docs/cli.md.
+// and the subcommand's row in docs/reference/cli.md.
 func TestEveryFlagInTheManualExists(t *testing.T) {
 	checked := 0
 	helps := map[string]string{}
@@ -33,12 +32,8 @@ func TestEveryFlagInTheManualExists(t *testing.T) {
 			}
 		}
 	}
-	pages, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range pages {
-		page = filepath.Join("docs", filepath.Base(page))
+	for _, name := range manualPages(t) {
+		page := "docs/" + name
 		for _, m := range given.FindAllStringSubmatch(readFile(t, page), -1) {
 			own, program, _ := strings.Cut(m[2], " -- ") // The flags after -- belong to the program that holt runs.
 			check(page, m[1:2], own)
@@ -52,7 +47,7 @@ func TestEveryFlagInTheManualExists(t *testing.T) {
 		for _, m := range called.FindAllStringSubmatch(row[0], -1) {
 			subcommands = append(subcommands, m[1])
 		}
-		check("docs/cli.md", subcommands, row[1])
+		check("docs/reference/cli.md", subcommands, row[1])
 	}
 	if checked < 50 {
 		t.Errorf("found %d flags in the manual, want at least 50", checked)

@@ -25,13 +25,13 @@ func codeBlock(t *testing.T, page, heading, language string) string {
 	return code
 }
 
-// The EventSource page in docs/clients.md follows the configuration from an allowed origin, also across a restart of the member.
+// The EventSource page in docs/guides/browsers.md follows the configuration from an allowed origin, also across a restart of the member.
 // From another origin, the same page can neither read nor write.
 func TestTheBrowserHowTo(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	m := bin.NewMember(t, "a")
-	html := strings.ReplaceAll(codeBlock(t, "docs/clients.md", "Without a library", "html"), "http://127.0.0.1:7070", m.URL)
+	html := strings.ReplaceAll(codeBlock(t, "docs/guides/browsers.md", "Without a library", "html"), "http://127.0.0.1:7070", m.URL)
 	serve := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, html) })
 	allowed, foreign := httptest.NewServer(serve), httptest.NewServer(serve)
 	t.Cleanup(allowed.Close)

@@ -2,7 +2,6 @@ package process
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,21 +11,17 @@ import (
 	"holt/tests/tour"
 )
 
-// docs/README.md has a table row for every other page in its directory.
+// docs/README.md links to every other page of the manual.
 func TestEveryPageIsInTheIndex(t *testing.T) {
 	index := readFile(t, "docs/README.md")
-	for _, page := range allPages(t) {
-		name := filepath.Base(page)
-		if filepath.Dir(page) != filepath.Join(bin.Root, "docs") || name == "README.md" {
-			continue
-		}
-		if !strings.Contains(index, "]("+name+") |") {
-			t.Errorf("docs/README.md has no row for docs/%s", name)
+	for _, name := range manualPages(t) {
+		if name != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to docs/%s", name)
 		}
 	}
 }
 
-// The table in docs/http.md lists every error code of openapi.yaml, and no other code.
+// The table in docs/reference/errors.md lists every error code of openapi.yaml, and no other code.
 func TestEveryErrorCodeIsInTheManual(t *testing.T) {
 	text, err := yaml.YAMLToJSON([]byte(readFile(t, "openapi.yaml")))
 	if err != nil {
@@ -42,17 +37,17 @@ func TestEveryErrorCodeIsInTheManual(t *testing.T) {
 	}
 	codes := spec.Components.Schemas.Code.Enum
 	var listed []string
-	for _, row := range tour.Rows(t, readFile(t, "docs/http.md"), "| code | status | meaning and remedy |") {
+	for _, row := range tour.Rows(t, readFile(t, "docs/reference/errors.md"), "| code | status | meaning and remedy |") {
 		listed = append(listed, row[0])
 	}
 	for _, code := range codes {
 		if !slices.Contains(listed, code) {
-			t.Errorf("docs/http.md has no row for the error code %s", code)
+			t.Errorf("docs/reference/errors.md has no row for the error code %s", code)
 		}
 	}
 	for _, code := range listed {
 		if !slices.Contains(codes, code) {
-			t.Errorf("docs/http.md lists %s, which is not an error code in openapi.yaml", code)
+			t.Errorf("docs/reference/errors.md lists %s, which is not an error code in openapi.yaml", code)
 		}
 	}
 }

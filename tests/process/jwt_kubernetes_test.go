@@ -25,7 +25,7 @@ func addPod(s *kubetest.Server, namespace string) {
 		`{"metadata":{"name":"billing"},"spec":{"serviceAccountName":"billing","containers":[{"name":"main","image":"none"}]}}`)
 }
 
-// This follows the section "Kubernetes" of docs/jwt.md with a real API server. A pod's token grants the permissions of
+// This follows docs/operations/jwt-kubernetes.md with a real API server. A pod's token grants the permissions of
 // its namespace and service account, even while the API server is down. After each of two key rotations, tokens from
 // the new key work over HTTP and ZooKeeper's protocol, and tokens from the previous key still work. A token for another
 // audience or from a retired key is rejected.

@@ -34,7 +34,7 @@ func helpOf(t *testing.T, args ...string) string {
 // variable is one row of the configuration.
 type variable struct{ preset, meaning string }
 
-// docs/configuration.md has one variable for each flag of holt serve, with the default and the description that the
+// docs/reference/configuration.md has one variable for each flag of holt serve, with the default and the description that the
 // help prints.
 func TestTheManualsConfigurationMatchesTheHelpOfServe(t *testing.T) {
 	help := helpOf(t, "serve")
@@ -56,7 +56,7 @@ func TestTheManualsConfigurationMatchesTheHelpOfServe(t *testing.T) {
 	if len(inHelp) < 10 {
 		t.Fatalf("the help of holt serve lists %d flags, want at least 10:\n%s", len(inHelp), help)
 	}
-	withoutLinks := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`).ReplaceAllString(readFile(t, "docs/configuration.md"), "$1")
+	withoutLinks := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`).ReplaceAllString(readFile(t, "docs/reference/configuration.md"), "$1")
 	for _, row := range tour.Rows(t, withoutLinks, "| variable | default | meaning |") {
 		want, ok := inHelp[row[0]]
 		if got := (variable{row[1], row[2]}); !ok || got != want {
@@ -78,7 +78,7 @@ func TestTheManualsExitStatusesMatchTheBinary(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^  (\d+) +(.*(?:\n   .*)*)`).FindAllStringSubmatch(help, -1) {
 		inHelp[m[1]] = strings.Join(strings.Fields(m[2]), " ")
 	}
-	for _, row := range tour.Rows(t, readFile(t, "docs/cli.md"), "| status | meaning |") {
+	for _, row := range tour.Rows(t, readFile(t, "docs/reference/exit-statuses.md"), "| status | meaning |") {
 		if inHelp[row[0]] != row[1] {
 			t.Errorf("exit status %s: the manual says %q, but holt help says %q", row[0], row[1], inHelp[row[0]])
 		}
@@ -89,7 +89,8 @@ func TestTheManualsExitStatusesMatchTheBinary(t *testing.T) {
 	}
 }
 
-// docs/limits.md names every field of /v1/limits, and its tables match the values there and in holt_pool_limit.
+// docs/reference/limits.md and docs/reference/fair-shares.md name every field of /v1/limits, and their tables match the
+// values there and in holt_pool_limit.
 func TestManualHasTheLimitsOfAMember(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a")
@@ -101,10 +102,10 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &limits); err != nil {
 		t.Fatalf("GET /v1/limits returned %q, want a JSON object of integers: %v", body, err)
 	}
-	page := readFile(t, "docs/limits.md")
+	page := readFile(t, "docs/reference/limits.md") + readFile(t, "docs/reference/fair-shares.md")
 	for field := range limits {
 		if !strings.Contains(page, "`"+field+"`") {
-			t.Errorf("docs/limits.md does not name the field %s", field)
+			t.Errorf("docs/reference/limits.md does not name the field %s", field)
 		}
 	}
 	limits["ttl_ms"] /= 365 * 24 * 3600 * 1000 // The manual gives whole years.
@@ -117,7 +118,7 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 			want = append(want, limits[field])
 		}
 		if got := tour.Quantities(t, row[1]); !slices.Equal(got, want) {
-			t.Errorf("%s: docs/limits.md has %d, but the member reports %d for %s", row[0], got, want, row[2])
+			t.Errorf("%s: docs/reference/limits.md has %d, but the member reports %d for %s", row[0], got, want, row[2])
 		}
 	}
 	// The manual gives these limits as fractions of others.
@@ -125,7 +126,7 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 		"sessions": limits["sessions"] * 15 / 16, "watches": limits["watches"] * 15 / 16, "stream_paths": limits["all_stream_paths"] * 3 / 4,
 	} {
 		if got := int64(m.Metric(`holt_pool_limit{pool="` + pool + `"}`)); got != want {
-			t.Errorf("pool %s: the member reports %d, but docs/limits.md implies %d", pool, got, want)
+			t.Errorf("pool %s: the member reports %d, but the manual implies %d", pool, got, want)
 		}
 	}
 	fixed := regexp.MustCompile(`^\d`) // The other limits depend on the machine or the load.
@@ -135,18 +136,18 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 		}
 		got := tour.Quantities(t, row[2])[0]
 		if want := int64(m.Metric(`holt_pool_limit{pool="` + row[0] + `"}`)); got != want {
-			t.Errorf("pool %s: docs/limits.md has %d, but the member reports %d", row[0], got, want)
+			t.Errorf("pool %s: docs/reference/fair-shares.md has %d, but the member reports %d", row[0], got, want)
 		}
 		if field := row[4]; field != "" && got != limits[field] {
-			t.Errorf("pool %s: docs/limits.md has %d, but the member reports %d for %s", row[0], got, limits[field], field)
+			t.Errorf("pool %s: docs/reference/fair-shares.md has %d, but the member reports %d for %s", row[0], got, limits[field], field)
 		}
 	}
 }
 
-// subcommandRows returns the rows of all the tables of subcommands in docs/cli.md.
+// subcommandRows returns the rows of all the tables of subcommands in docs/reference/cli.md.
 func subcommandRows(t *testing.T) [][]string {
 	t.Helper()
-	return tour.Rows(t, readFile(t, "docs/cli.md"), "| subcommand | description |")
+	return tour.Rows(t, readFile(t, "docs/reference/cli.md"), "| subcommand | description |")
 }
 
 func TestTheManualsSubcommandsMatchTheBinary(t *testing.T) {
@@ -167,7 +168,7 @@ func TestTheManualsSubcommandsMatchTheBinary(t *testing.T) {
 		}
 	}
 	for name := range inHelp {
-		t.Errorf("holt %s is not in docs/cli.md", name)
+		t.Errorf("holt %s is not in docs/reference/cli.md", name)
 	}
 }
 
@@ -195,11 +196,11 @@ func specRoutes(t *testing.T) map[string]bool {
 	return routes
 }
 
-// docs/http.md and openapi.yaml name the same methods and paths, except that the manual may omit HEAD routes.
+// docs/reference/http.md and openapi.yaml name the same methods and paths, except that the manual may omit HEAD routes.
 func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
 	routes := specRoutes(t)
 	named := map[string]bool{}
-	for _, m := range regexp.MustCompile("`(GET|HEAD|PUT|POST|DELETE) (/[^`?]*)[^`]*`").FindAllStringSubmatch(readFile(t, "docs/http.md"), -1) {
+	for _, m := range regexp.MustCompile("`(GET|HEAD|PUT|POST|DELETE) (/[^`?]*)[^`]*`").FindAllStringSubmatch(readFile(t, "docs/reference/http.md"), -1) {
 		route, takesPath := strings.CutSuffix(m[2], "{path}")
 		if takesPath {
 			named[m[1]+" "+route+"/{path}"] = true
@@ -209,7 +210,7 @@ func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
 		}
 	}
 	if len(named) < 10 {
-		t.Fatalf("docs/http.md names %d routes, want at least 10", len(named))
+		t.Fatalf("docs/reference/http.md names %d routes, want at least 10", len(named))
 	}
 	for route := range named {
 		if !routes[route] {

@@ -87,7 +87,7 @@ func metricNames(text string, types map[string]string) []string {
 	return out
 }
 
-// A member exports every metric in docs/metrics.md except those of unconfigured features, and no holt_ metric that is
+// A member exports every metric in docs/reference/metrics.md except those of unconfigured features, and no holt_ metric that is
 // missing there. The output passes promtool's checks, and does not reveal the path of an ordinary znode.
 func TestMetricsMatchTheManualAndPassPromtool(t *testing.T) {
 	tier.Integration(t)
@@ -109,7 +109,7 @@ func TestMetricsMatchTheManualAndPassPromtool(t *testing.T) {
 	}
 	types := families(exposition)
 	var listed []string
-	for _, row := range tour.Rows(t, readFile(t, "docs/metrics.md"), "| metric | meaning |") {
+	for _, row := range tour.Rows(t, readFile(t, "docs/reference/metrics.md"), "| metric | meaning |") {
 		listed = append(listed, metricNames(row[0], types)...)
 	}
 	for _, name := range listed {

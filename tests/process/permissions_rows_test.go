@@ -1,6 +1,6 @@
 package process
 
-// These are the tables of permissions_test.go. The permissions in each row are those that docs/security.md demands.
+// These are the tables of permissions_test.go. The permissions in each row are those that docs/reference/permissions.md demands.
 
 const (
 	// then separates two requests of a row.

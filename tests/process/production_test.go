@@ -12,7 +12,7 @@ import (
 	"holt/tests/tier"
 )
 
-// The commands and files of docs/production.md start a cluster; only addresses, directories and the scrape interval are
+// The commands and files of docs/operations/production.md start a cluster; only addresses, directories and the scrape interval are
 // replaced. Prometheus detects an outage. With HOLT_AWAIT_DATA, two members that lose their disks refuse writes, and
 // holt doctor advises running holt recover on the third.
 func TestTheProductionPage(t *testing.T) {
@@ -26,7 +26,7 @@ func TestTheProductionPage(t *testing.T) {
 		addresses = append(addresses, name+":7070", m.HTTPAddr, name+":7071", m.RaftAddr, name, host)
 	}
 	block := func(heading, language string) string {
-		return strings.NewReplacer(addresses...).Replace(codeBlock(t, "docs/production.md", heading, language))
+		return strings.NewReplacer(addresses...).Replace(codeBlock(t, "docs/operations/production.md", heading, language))
 	}
 	shell := func(script string) string {
 		t.Helper()

@@ -19,20 +19,24 @@ import (
 	"holt/tests/tier"
 )
 
-// nginxFrame wraps the settings of docs/proxies.md in a complete nginx configuration.
+// nginxFrame wraps the settings of docs/operations/proxies.md in a complete nginx configuration.
 const nginxFrame = `daemon off; master_process off; pid nginx.pid; error_log stderr warn; events {}
 http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path f; uwsgi_temp_path u; scgi_temp_path s;
 %s
 }
 `
 
-// proxySettings returns the first code block under a heading of docs/proxies.md.
+// proxySettings returns the first code block under a heading of the pages on proxies and load balancers.
 func proxySettings(t *testing.T, heading string) string {
 	t.Helper()
-	_, rest, ok := strings.Cut(readFile(t, "docs/proxies.md"), "\n## "+heading)
+	var pages strings.Builder
+	for _, name := range []string{"docs/operations/proxies.md", "docs/operations/load-balancers.md", "docs/reference/proxies.md"} {
+		pages.WriteString(readFile(t, name))
+	}
+	_, rest, ok := strings.Cut(pages.String(), "\n## "+heading)
 	_, block, indented := strings.Cut(rest, "\n\n    ")
 	if !ok || !indented {
-		t.Fatalf("docs/proxies.md has no settings below %q", heading)
+		t.Fatalf("the manual has no proxy settings below %q", heading)
 	}
 	block, _, _ = strings.Cut(block, "\n\n")
 	return strings.ReplaceAll(block, "\n    ", "\n")

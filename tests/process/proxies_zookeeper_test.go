@@ -37,7 +37,7 @@ func startZooKeeperBalancer(t *testing.T, c *zktest.Cluster) string {
 	return addr
 }
 
-// A ZooKeeper client connects through HAProxy with the settings of docs/proxies.md. Its session, ephemeral znode and
+// A ZooKeeper client connects through HAProxy with the settings of docs/operations/load-balancers.md. Its session, ephemeral znode and
 // watch survive the isolation of the member that serves it, and then the kill of the next one. The PROXY protocol
 // passes on the client's address for an ip ACL.
 func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {

@@ -42,7 +42,7 @@ func newRecipeShell(t *testing.T) *recipeShell {
 	s.functions = readFile(t, "docs/recipes.sh") + readFile(t, "tests/process/testdata/recipes.sh")
 	definition := regexp.MustCompile(`^\w+\(\) \{`)
 	supervised := regexp.MustCompile(`^holt (lock /backup|elect /scheduler --data \S+) -- `)
-	for _, step := range tour.Steps(readFile(t, "docs/locks.md")) {
+	for _, step := range tour.Steps(readFile(t, "docs/guides/locks.md")) {
 		if definition.MatchString(step.Command) {
 			s.functions += step.Command + "\n"
 		} else if command := supervised.FindString(step.Command); command != "" {
@@ -464,11 +464,11 @@ func TestRecipesNeitherAlterNorExecuteNamesAndValues(t *testing.T) {
 		`holt set --parents "$1/$2" right && keep() { [ "$1" = right ]; exit; } && follow "$P" keep`,
 		`put "$P" job && [ -n "$(holt ls "$1/$2")" ] && take "$P" true && [ -z "$(holt ls "$1/$2")" ]`,
 		`S=$(holt session open --session-timeout 10m) && acquire "$S" "$P" me && [ -n "$(holt ls "$1/$2")" ] && release "$S" "$P"`,
-		`holt set --parents "$1/$2" right && export HOLT_ZXID=1 HOLT_PATH="$1/$2" && [ "$(` + backticked("recipes.md", "curl -fH") + `)" = right ]`,
-		manualText(t, "queues.md", `\$ (claimed\(\).*)`) + `
+		`holt set --parents "$1/$2" right && export HOLT_ZXID=1 HOLT_PATH="$1/$2" && [ "$(` + backticked("guides/reload.md", "curl -fH") + `)" = right ]`,
+		manualText(t, "guides/queues-with-curl.md", `\$ (claimed\(\).*)`) + `
 			put "$P" job && request -d me "$H/claims$P?ttl=1m" && printf %s "$body" >claim && request -X DELETE "$H/queues$(claimed)"`,
 		`holt set --parents "$1/tmp-$2" x && holt create "$1/keep" && ` +
-			strings.NewReplacer("ls /", "ls $1", "/NAME", "$1/NAME").Replace(backticked("troubleshooting.md", "holt ls / --prefix")) + ` && [ "$(holt ls "$1")" = keep ]`,
+			strings.NewReplacer("ls /", "ls $1", "/NAME", "$1/NAME").Replace(backticked("runbooks/full-tree.md", "holt ls / --prefix")) + ` && [ "$(holt ls "$1")" = keep ]`,
 		`holt set --parents "$1/$2/k" old && echo 'k: new' | holt apply "$1/$2" - >log && eval "$(tail -n 1 log)" && [ "$(holt get "$1/$2/k")" = old ]`,
 	}
 	const keep = `printf %s "$2" >want; keep() { printf %s "$1" | cmp want -; }; `
@@ -477,7 +477,7 @@ func TestRecipesNeitherAlterNorExecuteNamesAndValues(t *testing.T) {
 		keep + `put "$1" "$2" && take "$1" keep`,
 		keep + `acquire "$(holt session open --session-timeout 10m)" "$1" "$2" && holt get "$(field .path)" | cmp want -`,
 		keep + `holt create "$1" leaked && NEW_TOKEN=$2 && ` +
-			strings.ReplaceAll(manualText(t, "history.md", `(.*NEW_TOKEN.*\n.*)`), "/app/token", "$1") + ` && holt get "$1" | cmp want -`,
+			strings.ReplaceAll(manualText(t, "runbooks/leaked-secret.md", `(.*NEW_TOKEN.*\n.*)`), "/app/token", "$1") + ` && holt get "$1" | cmp want -`,
 	}
 	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
 		s.run(m.URL, "echo 'the contents of a local file' >file")
@@ -500,7 +500,7 @@ func TestRecipesNeitherAlterNorExecuteNamesAndValues(t *testing.T) {
 }
 
 // No page of the manual pipes a command's output into a shell, because that output can contain stored values. The
-// commands in docs/operations.md that move a subtree import nothing after a failed export, even if an older export file
+// commands in docs/operations/scaling.md that move a subtree import nothing after a failed export, even if an older export file
 // exists, and they succeed once the subtree exists.
 func TestTheManualPipesNothingIntoAShellAndImportsNoFailedExport(t *testing.T) {
 	tier.Integration(t)
@@ -519,7 +519,7 @@ func TestTheManualPipesNothingIntoAShellAndImportsNoFailedExport(t *testing.T) {
 	}
 	s := newRecipeShell(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	runbook := strings.Replace(manualText(t, "operations.md", `(holt export /teams/pay.*)`), " --preserve", "", 1)
+	runbook := strings.Replace(manualText(t, "operations/scaling.md", `(holt export /teams/pay.*)`), " --preserve", "", 1)
 	s.run(m.URL, `OLD=$HOLT_ENDPOINTS NEW=$HOLT_ENDPOINTS; echo '{"path":"/","data":""}' >pay.ndjson; ! { `+runbook+`; } && ! holt stat /teams/pay`)
 	s.run(m.URL, `OLD=$HOLT_ENDPOINTS NEW=$HOLT_ENDPOINTS; holt set --parents /teams/pay x && `+runbook)
 }

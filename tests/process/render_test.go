@@ -22,9 +22,9 @@ import (
 	"holt/tests/tour"
 )
 
-// nginxHowTo returns the nginx section of docs/templates.md, and a PATH that has holt and nginx. The section uses console
+// nginxHowTo returns the text of docs/guides/nginx.md, and a PATH that has holt and nginx. The page uses console
 // blocks and "nginx test:" steps, so that TestTheExamplesOfTheManual, which has no nginx, ignores it.
-func nginxHowTo(t *testing.T) (section, path string) {
+func nginxHowTo(t *testing.T) (page, path string) {
 	t.Helper()
 	nginx, dir := filepath.Join(bin.Root, ".cache/bin/nginx"), t.TempDir()
 	needs.Program(t, nginx)
@@ -35,11 +35,7 @@ func nginxHowTo(t *testing.T) (section, path string) {
 	if out, err := exec.Command("sh", "-c", `printf %s "$1" >"$2" && chmod +x "$2"`, "sh", wrapper, filepath.Join(dir, "nginx")).CombinedOutput(); err != nil {
 		t.Fatalf("writing the wrapper for nginx: %v: %s", err, out)
 	}
-	_, section, ok := strings.Cut(readFile(t, "docs/templates.md"), "\n## nginx upstreams from registered servers\n")
-	if !ok {
-		t.Fatal("docs/templates.md has no nginx section")
-	}
-	return section, dir + ":" + filepath.Dir(bin.Path) + ":" + os.Getenv("PATH")
+	return readFile(t, "docs/guides/nginx.md"), dir + ":" + filepath.Dir(bin.Path) + ":" + os.Getenv("PATH")
 }
 
 // saveNginxTemplate writes the template of the how-to into dir, with addr as its listen address.
@@ -63,7 +59,7 @@ func TestTheNginxExampleOfTheManualWorks(t *testing.T) {
 	}
 	dir := t.TempDir()
 	saveNginxTemplate(t, section, dir, "127.0.0.1:8080")
-	runExamples(t, "templates.md", dir, fmt.Sprintf("PATH=%q\n", path)+startMember(t, "holt serve"), steps, examplesTime)
+	runExamples(t, "nginx.md", dir, fmt.Sprintf("PATH=%q\n", path)+startMember(t, "holt serve"), steps, examplesTime)
 }
 
 // A real nginx, configured as in the how-to, follows servers that register and deregister under constant load.

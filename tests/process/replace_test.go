@@ -27,7 +27,7 @@ func manualSettings(t *testing.T, page, heading string) string {
 	return strings.ReplaceAll(block, "\n    ", "\n") + "\n"
 }
 
-// With the settings in docs/operations.md, a member that has lost its data rejoins as a voter, serves the old data, and
+// With the settings in docs/runbooks/dead-member.md, a member that has lost its data rejoins as a voter, serves the old data, and
 // keeps the cluster writable when another member dies.
 func TestADeadMemberIsReplacedAsTheManualSays(t *testing.T) {
 	tier.Integration(t)
@@ -38,10 +38,10 @@ func TestADeadMemberIsReplacedAsTheManualSays(t *testing.T) {
 		for host := 1; host <= 3; host++ {
 			changes = append(changes, fmt.Sprintf("host%d:70", host), fmt.Sprintf("127.0.0.%[1]d:7%[1]d", host))
 		}
-		file := strings.NewReplacer(changes...).Replace(manualSettings(t, "docs/operations.md", "Bootstrap a cluster"))
+		file := strings.NewReplacer(changes...).Replace(manualSettings(t, "docs/operations/bootstrap.md", "The settings"))
 		write(t, filepath.Join(dir, fmt.Sprint("m", i, ".env")), []byte(file))
 	}
-	added := manualSettings(t, "docs/operations.md", "Replace a dead member")
+	added := manualSettings(t, "docs/runbooks/dead-member.md", "Steps")
 	write(t, filepath.Join(dir, "line"), []byte(strings.ReplaceAll(added, "host2:7070", "127.0.0.2:7270")))
 	script := fmt.Sprintf(`PATH=%q:$PATH
 start() { env $(cat $1.env) HOLT_DATA_DIR=$1.data HOLT_DISK_RESERVE=1 holt serve & }

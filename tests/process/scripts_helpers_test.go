@@ -86,7 +86,7 @@ func newScriptRig(t *testing.T, tools scriptTools, env harness.Env) *scriptRig {
 	if tools.tls {
 		certificates(t, r.dir, names...)
 		r.write("logins", "")
-		settings := manualText(t, "recipes.md", "(cacert = [^`]*)")
+		settings := manualText(t, "guides/shell-scripts.md", "(cacert = [^`]*)")
 		r.write(".curlrc", strings.ReplaceAll(settings, "/etc/billing", r.dir))
 	}
 	r.members = r.cluster.Start().Members

@@ -62,7 +62,7 @@ func TestScriptsWithTheSystemsCurl(t *testing.T) {
 	runScriptScenarios(t, "curl", false, 0)
 }
 
-// The scenarios of runScriptScenarios and the examples in docs/recipes.md pass with five versions of curl. 7.61 is the
+// The scenarios of runScriptScenarios and the examples of recipePages pass with five versions of curl. 7.61 is the
 // oldest supported version, and 7.81 still lacks --json and %header. Over HTTP/2, 8.7.1 has the wrong exit status after
 // an error, and so has 8.14.1 with --retry.
 func TestScriptsWithOtherCurls(t *testing.T) {
@@ -76,58 +76,55 @@ func TestScriptsWithOtherCurls(t *testing.T) {
 			runScriptScenarios(t, curl, version == "8.7.1", round+1)
 			t.Run("page", func(t *testing.T) {
 				t.Parallel()
-				runRecipesPage(t, scriptTools{curl: curl, shell: "dash"}, bin, "")
+				runRecipePages(t, scriptTools{curl: curl, shell: "dash"}, bin, "")
 			})
 		})
 	}
 }
 
-// The examples in docs/recipes.md print the output shown when they run in BusyBox and zsh. TestTheExamplesOfTheManual
+// The examples of recipePages print the output shown when they run in BusyBox and zsh. TestTheExamplesOfTheManual
 // covers bash.
-func TestTheRecipesPageWorksInOtherShells(t *testing.T) {
+func TestTheRecipePagesWorkInOtherShells(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	for shell, options := range map[string]string{"busybox": "", "zsh": "-f -o extendedglob -o noclobber"} {
 		t.Run(shell, func(t *testing.T) {
 			t.Parallel()
-			runRecipesPage(t, scriptTools{curl: "curl", shell: shell}, bin, options)
+			runRecipePages(t, scriptTools{curl: "curl", shell: shell}, bin, options)
 		})
 	}
 }
 
-// The examples in docs/recipes.md print the output shown when the server is the previous release.
-func TestTheRecipesPageWorksWithThePreviousRelease(t *testing.T) {
+// The examples of recipePages print the output shown when the server is the previous release.
+func TestTheRecipePagesWorkWithThePreviousRelease(t *testing.T) {
 	tier.Long(t)
 	previous, err := harness.BuildPrevious()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer previous.Close()
-	runRecipesPage(t, scriptTools{curl: "curl", shell: "dash"}, previous, "")
+	runRecipePages(t, scriptTools{curl: "curl", shell: "dash"}, previous, "")
 }
 
-func runRecipesPage(t *testing.T, tools scriptTools, server *harness.Binary, shellOptions string) {
+// runRecipePages runs the examples of each of recipePages against a new member of server.
+func runRecipePages(t *testing.T, tools scriptTools, server *harness.Binary, shellOptions string) {
+	for _, page := range recipePages {
+		t.Run(filepath.Base(page), func(t *testing.T) { runRecipePage(t, page, tools, server, shellOptions) })
+	}
+}
+
+func runRecipePage(t *testing.T, page string, tools scriptTools, server *harness.Binary, shellOptions string) {
 	dir := tools.install(t)
-	steps := tour.Steps(readFile(t, "docs/recipes.md"))
+	steps := tour.Steps(readFile(t, "docs/"+page))
 	if err := os.WriteFile(filepath.Join(dir, "page"), []byte(tour.Script(steps)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	script := startMember(t, server.Path+" serve") +
 		fmt.Sprintf("PATH=$PWD/bin:%q:$PATH shell %s ./page; exit", filepath.Dir(bin.Path), shellOptions)
-	log := harness.NewLog(t, "recipes.md")
+	log := harness.NewLog(t, filepath.Base(page))
 	bin.Shell(t, log, dir, script).Exit(examplesTime)
 	for _, fault := range tour.Compare(steps, log.String()) {
-		t.Errorf("in %s, an example differs from docs/recipes.md: %s", tools.shell, fault)
-	}
-}
-
-// docs/recipes.md contains exact copies of register.sh, instances.sh, config.sh, watch.sh and counter.sh from docs/.
-func TestTheRecipesPagePrintsTheShippedScripts(t *testing.T) {
-	page := readFile(t, "docs/recipes.md")
-	for _, name := range []string{"register.sh", "instances.sh", "config.sh", "watch.sh", "counter.sh"} {
-		if !strings.Contains(page, "```sh\n"+readFile(t, "docs/"+name)+"```\n") {
-			t.Errorf("docs/recipes.md has no code block that equals docs/%s", name)
-		}
+		t.Errorf("in %s, an example differs from docs/%s: %s", tools.shell, page, fault)
 	}
 }
 
@@ -614,7 +611,7 @@ func (r *scriptRig) admitTeam() string {
 		holt token create billing >token`
 	r.call(script, filepath.Dir(bin.Path)).wantExit(0, "")
 	token := strings.TrimSpace(r.read("token"))
-	line := manualText(r.t, "recipes.md", `(machine m1.*\n)`)
+	line := manualText(r.t, "guides/shell-scripts.md", `(machine m1.*\n)`)
 	for _, m := range r.members {
 		host, _, _ := net.SplitHostPort(m.HTTPAddr)
 		r.write("logins", r.read("logins")+strings.NewReplacer("m1.example.com", host, "TOKEN", token).Replace(line))
@@ -718,11 +715,11 @@ func testReplacedMasterAndWorker(t *testing.T, tools scriptTools) {
 	master.wantExit(1, "has children")
 }
 
-// testLockScripts runs the two lock scripts that exist only in docs/recipes.md, with other jobs in place of theirs.
+// testLockScripts runs the two lock scripts that exist only in docs/guides/shell-locks.md, with other jobs in place of theirs.
 func testLockScripts(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	for file, heading := range map[string]string{"try.sh": "Try a lock once", "steps.sh": "Hold a lock during a job"} {
-		script := manualText(t, "recipes.md", "(?s)# "+heading+"\n.*?(#!/bin/sh.*?)```")
+		script := manualText(t, "guides/shell-locks.md", "(?s)# "+heading+"\n.*?(#!/bin/sh.*?)```")
 		r.write(file, regexp.MustCompile(`echo .*`).ReplaceAllLiteralString(script, `eval "$1"`))
 	}
 	wantEntries := func(want int) {

@@ -12,11 +12,11 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// The Java example in docs/clients.md waits for a lock that an HTTP client holds. It then wins an election, prints a
+// The Java example in docs/guides/java.md waits for a lock that an HTTP client holds. It then wins an election, prints a
 // changed configuration value, registers a service and exits with status 0.
 func TestExampleOfTheJavaPage(t *testing.T) {
 	tier.Long(t)
-	page, err := os.ReadFile(filepath.Join(bin.Root, "docs", "clients.md"))
+	page, err := os.ReadFile(filepath.Join(bin.Root, "docs", "guides", "java.md"))
 	check(t, err)
 	_, code, _ := strings.Cut(string(page), "\n```java\n")
 	code, _, _ = strings.Cut(code, "\n```")

@@ -39,7 +39,7 @@ rsync() {
 }
 `
 
-// runbook runs the commands in docs/from-zookeeper.md against three servers.
+// runbook runs the commands in docs/operations/from-zookeeper.md against three servers.
 type runbook struct {
 	t      *testing.T
 	quorum *ensemble.Quorum
@@ -55,13 +55,17 @@ const switchSection, wayBackSection = "Switch to holt", "Switch back to ZooKeepe
 
 var runbookStep = regexp.MustCompile(`^(\d+)\. `)
 
-// readRunbook returns the commands of each step on the page.
+// readRunbook returns the commands of each step of the switch to holt and of the way back.
 func readRunbook(t *testing.T) map[string]string {
-	page, err := os.ReadFile(filepath.Join(bin.Root, "docs/from-zookeeper.md"))
-	check(t, err)
+	var pages []byte
+	for _, name := range []string{"docs/operations/from-zookeeper.md", "docs/operations/back-to-zookeeper.md"} {
+		page, err := os.ReadFile(filepath.Join(bin.Root, name))
+		check(t, err)
+		pages = append(pages, page...)
+	}
 	steps := map[string]string{}
 	section, step := "", "0"
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(string(pages)) {
 		if strings.HasPrefix(line, "#") {
 			section, step = strings.Trim(line, "# \n"), "0"
 		} else if m := runbookStep.FindStringSubmatch(line); m != nil {
@@ -148,7 +152,7 @@ func (r *runbook) startMembers() *zktest.Cluster {
 	return c
 }
 
-// The commands in docs/from-zookeeper.md move a randomly written tree from three ZooKeeper servers to three holt
+// The commands in docs/operations/from-zookeeper.md move a randomly written tree from three ZooKeeper servers to three holt
 // members, and back after further writes. Data, ACLs and stats survive each switch, and a lock's holder keeps its
 // session on holt. Back on ZooKeeper, a quota is intact and sequential names continue.
 func TestRunbookRoundTrip(t *testing.T) {
@@ -247,12 +251,12 @@ func requireSequencesContinue(t *testing.T, conn *zk.Conn, tree map[string]clien
 	t.Logf("compared %d znodes and continued %d sequences", len(tree), continued)
 }
 
-// In bash, a step of the migration in docs/from-zookeeper.md stops with an error when an ssh or holt command fails.
+// In bash, a step of the migration in docs/operations/from-zookeeper.md stops with an error when an ssh or holt command fails.
 func TestARunbookStepStopsWhenOneServerFails(t *testing.T) {
 	checkFailingSteps(t, "bash")
 }
 
-// In zsh, a step of the migration in docs/from-zookeeper.md stops with an error when an ssh or holt command fails.
+// In zsh, a step of the migration in docs/operations/from-zookeeper.md stops with an error when an ssh or holt command fails.
 func TestARunbookStepStopsInZsh(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "zsh")

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs"
 import { statusText } from "../static/shell/status-indicator.js"
 
 test("the manual lists each state of the status indicator", () => {
-  const page = readFileSync(new URL("../../docs/ui.md", import.meta.url), "utf8")
+  const page = readFileSync(new URL("../../docs/reference/web-ui.md", import.meta.url), "utf8")
   const rows = page.split("| status | meaning |")[1].split("\n\n")[0].split("\n").slice(2).map((row) => row.split("|")[1].trim())
   const state = { zxid: 0, leader: "a", partial: false, lastResponseAt: 0 }
   const names = ["connecting", "live", "resuming", "reset", "no_leader", "offline", "signed_out", "proxy_login"]

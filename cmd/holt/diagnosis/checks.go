@@ -10,7 +10,7 @@ import (
 	"holt/raftfsm/command"
 )
 
-// check examines one aspect of the cluster. docs/diagnosis.md describes each for operators.
+// check examines one aspect of the cluster. docs/reference/diagnosis.md describes each for operators.
 type check struct {
 	name string
 	run  func(*Examination, *reporter)

@@ -204,13 +204,13 @@ func TestTheRecentLogIsBounded(t *testing.T) {
 }
 
 func TestTheManualDescribesEveryCheck(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/diagnosis.md")
+	page, err := os.ReadFile("../../../docs/reference/diagnosis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range checks {
 		if !strings.Contains(string(page), "\n| `"+c.name+"` |") {
-			t.Errorf("docs/diagnosis.md has no row for the check %s", c.name)
+			t.Errorf("docs/reference/diagnosis.md has no row for the check %s", c.name)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (m *member) warnOfUnrestorableBackups() {
 		m.log.Warn("HOLT_QUOTA_BYTES allows backups that are too large to restore",
 			"quota_bytes", quota, "restore_bytes", int64(httpapi.MaxRestoreBytes),
 			"next", "lower the limit, or prepare to load such a backup with 'holt export --from-snapshot' and 'holt import', "+
-				"which lose its policies, accounts and quotas (see docs/backups.md#a-backup-that-is-too-large-to-restore)")
+				"which lose its policies, accounts and quotas (see docs/runbooks/large-backup.md)")
 	}
 }
 

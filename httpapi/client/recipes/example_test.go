@@ -185,10 +185,12 @@ func ExampleLiveDocument() {
 		Host string `json:"host"`
 		Port int    `json:"port"`
 	}
-	if _, err := holt.PutDocument(ctx, "/app/db", Database{"db.internal", 6432}, client.DocumentOptions{}); err != nil {
+	if _, err := holt.PutDocument(ctx, "/app/db", Database{"db.internal", 6432}, client.DocumentOptions{Values: client.TypedValues}); err != nil {
 		log.Fatal(err)
 	}
-	var app struct{ DB Database }
+	var app struct {
+		DB Database `json:"db"`
+	}
 	if _, err := holt.Document(ctx, "/app", &app, client.Local); err != nil {
 		log.Fatal(err)
 	}

@@ -290,7 +290,7 @@ func FormatError(subcommand string, err error) string {
 	errors.As(err, &how)
 	how.advice = cmp.Or(certificateAdvice(failed), how.advice)
 	if rejectedByProxy(failed) {
-		how.advice = "connect to a member directly with --endpoints, or configure the proxy as docs/proxies.md describes"
+		how.advice = "connect to a member directly with --endpoints, or configure the proxy as docs/operations/proxies.md describes"
 		if how.key != "" {
 			how.advice += "; then repeat the command with --idempotency-key " + how.key
 		}

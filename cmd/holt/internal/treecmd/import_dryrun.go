@@ -211,7 +211,7 @@ func (cmd *Import) adviseOnInvalidExport(p *wire.Problem) string {
 	case strings.Contains(p.Detail, codec.IncompleteExportLine):
 		return "repeat the export, and then the import"
 	case foreignExport.MatchString(strings.ReplaceAll(cmd.inputStart, "\x00", "")): // UTF-16 has zeros between the letters.
-		return "this looks like an export of Consul or etcd, so convert it as docs/from-etcd-consul.md shows"
+		return "this looks like an export of Consul or etcd, so convert it as docs/operations/from-etcd-consul.md shows"
 	case p.Code != wire.BadArguments, p.Loaded != nil && p.Loaded.Lines > 0:
 		return advice
 	case cmd.inputStart == "":

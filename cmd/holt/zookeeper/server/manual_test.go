@@ -10,10 +10,10 @@ import (
 	"holt/tests/tour"
 )
 
-// manualLimits returns the numbers in the first two columns of a table in docs/limits.md, by the name of the limit.
+// manualLimits returns the numbers in the first two columns of a table in docs/reference/limits.md, by the name of the limit.
 func manualLimits(t *testing.T, heading string) map[string][]int64 {
 	t.Helper()
-	text, err := os.ReadFile("../../../../docs/limits.md")
+	text, err := os.ReadFile("../../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func manualLimits(t *testing.T, heading string) map[string][]int64 {
 	return numbers
 }
 
-// The table of the ZooKeeper port's limits in docs/limits.md has the same numbers as the code.
+// The table of the ZooKeeper port's limits in docs/reference/limits.md has the same numbers as the code.
 func TestManualHasTheLimitsOfThePort(t *testing.T) {
 	smallest, err := limits.New(limits.Config{MaxBytes: 64 << 20})
 	if err != nil {
@@ -41,23 +41,23 @@ func TestManualHasTheLimitsOfThePort(t *testing.T) {
 	}
 	for name, got := range manualLimits(t, "| limit | value | when it is exceeded |") {
 		if !slices.Equal(got, constants[name]) {
-			t.Errorf("%s: docs/limits.md has %d, want %d", name, got, constants[name])
+			t.Errorf("%s: docs/reference/limits.md has %d, want %d", name, got, constants[name])
 		}
 		delete(constants, name)
 	}
 	for name := range constants {
-		t.Errorf("docs/limits.md has no row %q", name)
+		t.Errorf("docs/reference/limits.md has no row %q", name)
 	}
 }
 
-// docs/limits.md correctly states how the size and the number of ops of a ZooKeeper request are limited when the data
+// docs/reference/limits.md correctly states how the size and the number of ops of a ZooKeeper request are limited when the data
 // limit is raised above 1 MiB.
 func TestManualHasTheLimitOfALargeRequest(t *testing.T) {
 	got := manualLimits(t, "| limit | with a value D above 1 MiB |")["Request on the ZooKeeper port"]
 	for _, d := range []int{2 * znode.DefaultDataBytes, znode.MaxDataBytes} {
 		slack, bytesPerOp := frameLimit(d)-d, d/znode.TxnLimitsFor(d).Work
 		if !slices.Equal(got, []int64{int64(slack), int64(bytesPerOp)}) {
-			t.Errorf("docs/limits.md has the numbers %d, want D + %d bytes and D / %d ops for D = %d", got, slack, bytesPerOp, d)
+			t.Errorf("docs/reference/limits.md has the numbers %d, want D + %d bytes and D / %d ops for D = %d", got, slack, bytesPerOp, d)
 		}
 	}
 }

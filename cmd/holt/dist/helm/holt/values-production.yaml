@@ -1,5 +1,5 @@
-# Values that follow the production checklist in docs/operations.md. They require three nodes, cert-manager and the
-# Prometheus Operator. Set your image and storage class, and the two values that are marked below.
+# Values that follow the production checklist in docs/operations/production.md#checklist. They require three nodes,
+# cert-manager and the Prometheus Operator. Set your image and storage class, and the two values that are marked below.
 
 resources:
   requests:

@@ -1,4 +1,4 @@
-# Only image.repository is required. The manual page is docs/kubernetes.md.
+# Only image.repository is required. The manual page is docs/operations/kubernetes.md.
 
 image:
   # The image without a tag, such as registry.example.com/holt.
@@ -16,7 +16,7 @@ replicas: 3
 # The number of observers, which serve clients but do not vote. At most 9.
 observers: 0
 
-# Variables from docs/configuration.md, such as HOLT_LOG_LEVEL: debug. A change restarts the members one at a time.
+# Variables from docs/reference/configuration.md, such as HOLT_LOG_LEVEL: debug. A change restarts the members one at a time.
 # Add HOLT_AWAIT_DATA: true when a new release is to receive a backup or the data of ZooKeeper.
 settings:
   HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX: 40s
@@ -54,7 +54,7 @@ auth:
     enabled: false
     # The audience for which clients request their tokens.
     audience: holt
-  # Further issuers of JWTs, in the form of docs/jwt.md.
+  # Further issuers of JWTs, in the form of docs/reference/jwt.md#the-issuers-file.
   jwtIssuers: []
   sasl:
     # A Secret with a JAAS file in the key jaas.conf, which enables SASL on the ZooKeeper port. Its other keys, such as
@@ -63,7 +63,7 @@ auth:
 
 # Either existingSecret or certManager.enabled turns on TLS for both client ports and between the members.
 tls:
-  # A Secret with the keys tls.crt, tls.key and ca.crt. docs/kubernetes.md lists the names that the certificate needs.
+  # A Secret with the keys tls.crt, tls.key and ca.crt. docs/operations/kubernetes.md#tls lists the names that the certificate needs.
   existingSecret: ""
   certManager:
     enabled: false
@@ -75,7 +75,7 @@ tls:
   allowPlaintext: false
 
 access:
-  # The users, policies and quotas, as in docs/security.md. A hook applies them after each installation, upgrade and
+  # The users, policies and quotas, as in docs/operations/access-file.md. A hook applies them after each installation, upgrade and
   # rollback. Write them here as YAML, or pass --set-file access.file=FILE.
   file:
   # Also remove the users, policies and quotas that the file does not list.
