@@ -30,9 +30,10 @@ func TestAHugeFileIsRefusedWithItsLimit(t *testing.T) {
 	}
 }
 
-func TestInputThatIsNoListOfOperationsIsRefusedEarly(t *testing.T) {
+func TestWrongJSONIsRefusedEarly(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "txn", in: "[" + strings.Repeat("{},", 1<<16) + "{}]", exit: cli.ExitRefused, err: "the limit of a transaction"},
+		{args: "diff /app @-", in: `{"acl":[` + strings.Repeat("{},", 1<<18) + "{}]}", exit: cli.ExitUsage, err: "JSON values"},
 	})
 	serve(t)
 	if out, _ := mustExit(t, cli.ExitUsage, strings.Repeat("{}\n", 1100), "pipeline"); strings.Count(out, "\n") != 1000 {

@@ -2460,7 +2460,7 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/internal/cli",
 		old:  "if !isTerminal(con.under) {",
 		new:  "if true {",
-		test: "TestBidirectionalControlCharactersAreEscapedOnlyOnATerminal",
+		test: "TestC1AndBidirectionalControlCharactersAreEscapedOnlyOnATerminal",
 	}, {
 		name: "a watch rejects the parameter stream",
 		pkg:  "httpapi",

@@ -76,6 +76,9 @@ func fileSide(ctx context.Context, con *cli.Console, name string, keys *identity
 
 // checkExportLine rejects a malformed line, which would otherwise be reported as a difference.
 func checkExportLine(text string) error {
+	if _, values := wire.CountJSON(text); values > wire.MaxJSONValues {
+		return fmt.Errorf("the line has more than the limit of %d JSON values", wire.MaxJSONValues)
+	}
 	line, err := codec.DecodeTreeLine(text)
 	if err != nil {
 		return err

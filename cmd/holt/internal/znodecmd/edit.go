@@ -87,7 +87,7 @@ func writeDraft(znodePath string, data []byte) (name string, err error) {
 
 // readDraft returns the edited data, without a final newline if the original had none.
 func readDraft(file string, original []byte, con *cli.Console) ([]byte, error) {
-	edited, err := cli.DataOf("@"+file, con)
+	edited, err := cli.DataOf("@"+file, &cli.Console{}) // An interrupt of con may have been meant for the editor.
 	if rest, ok := bytes.CutSuffix(edited, []byte("\n")); ok && !bytes.HasSuffix(original, []byte("\n")) {
 		edited = rest
 		if !bytes.HasSuffix(original, []byte("\r")) {
