@@ -327,6 +327,13 @@ class Cancellations(AsyncCase):
         with self.assertRaises(holt.Closed):
             await client.get("/")
 
+    async def test_a_cancelled_read_does_not_wait_for_its_response(self):
+        url, held, _ = self.gate(lambda method, target: "gated" in target)
+        task = asyncio.create_task(self.connect_async(url, timeout=LONG_SESSION).get("/gated"))
+        await eventually(lambda: held)
+        task.cancel()
+        await eventually(lambda: not holt_threads(), holt_threads)
+
     async def test_a_key_settles_a_cancelled_write(self):
         url, held, opened = self.gate(lambda method, target: target == "/v1/txn")
         session = await self.connect_async(url).session()

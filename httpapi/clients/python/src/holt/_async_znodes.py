@@ -1,18 +1,29 @@
 """Reads, writes and transactions for asyncio."""
 
 import asyncio
-import contextlib
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, TypeVar
 
 from ._async_threads import Call, Threads
 from ._cluster import Request, Response
-from ._errors import OutcomeUnknown, Unavailable
-from ._lifetime import Cancellable, Lifetime, PerProcess
+from ._errors import Cancelled, HoltError, OutcomeUnknown, Unavailable
+from ._lifetime import Lifetime, PerProcess
 from ._znodes import Data, Document, DocumentWritten, Ops, Result, Slashes, Stat, Transaction, Values, Znode, Znodes
 
 T = TypeVar("T")
+
+
+class _CallLifetime(Lifetime):
+    """Ends with its owner or its call. It only polls them, because joining the owner would slow each read."""
+
+    def __init__(self, owner: Lifetime, call: Call[Any]) -> None:
+        super().__init__()
+        self._owner = owner
+        self._call = call
+
+    def reason(self) -> HoltError | None:
+        return Cancelled("the call was cancelled") if self._call.cancel.is_set() else self._owner.reason()
 
 
 class _CallScope(Znodes):
@@ -21,15 +32,11 @@ class _CallScope(Znodes):
     def __init__(self, owner: Znodes, call: Call[Any]) -> None:
         self.timeout = owner._cluster.timeout - call.stalled
         self._owner = owner
-        self._cancellable = Cancellable(owner._lifetime, call.cancel)
-        super().__init__(owner._cluster, self._cancellable)
+        super().__init__(owner._cluster, _CallLifetime(owner._lifetime, call))
 
     def _send(self, request: Request, part: Lifetime | None = None) -> Response:
         request.timeout = self.timeout
         return self._owner._send(request, self._lifetime)
-
-    def close(self) -> None:
-        self._cancellable.close()
 
 
 class AsyncTransaction(Ops):
@@ -57,14 +64,10 @@ class AsyncZnodes:
 
     async def _call(self, function: Callable[[_CallScope], T], *, local: bool = False, key: str | None = None) -> T:
         """Awaits a blocking call. `local` marks a read that needs no quorum, and `key` is the caller's own."""
-
-        def run(call: Call[Any]) -> T:
-            with contextlib.closing(_CallScope(self._znodes, call)) as scope:
-                return function(scope)
-
         threads = self._threads.get()
+        pool = threads.reads if local else threads.writes
         try:
-            return await threads.run(threads.reads if local else threads.writes, run)
+            return await threads.run(pool, lambda call: function(_CallScope(self._znodes, call)))
         except asyncio.CancelledError:
             if key is not None:
                 self._znodes._cluster.note_unknown(key)
