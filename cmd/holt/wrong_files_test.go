@@ -13,7 +13,7 @@ func TestAHugeFileIsRefusedWithItsLimit(t *testing.T) {
 	tier.Slow(t)
 	serve(t)
 	t.Chdir(t.TempDir())
-	for _, name := range []string{"huge", "ca.crt"} {
+	for _, name := range []string{"huge", "huge.properties", "ca.crt"} {
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -23,6 +23,8 @@ func TestAHugeFileIsRefusedWithItsLimit(t *testing.T) {
 	}
 	t.Setenv("AWS_CONFIG_FILE", "huge")
 	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1")
+	expectRun(t, cli.ExitUsage, "huge does not start with the header", "snapshot restore huge")
+	expectRun(t, cli.ExitUsage, "the entry is longer than the limit", "apply /new huge.properties")
 	for _, args := range []string{"certs .", "snapshot ls s3://bucket/x", "render huge", "txn @huge", "user ls --users-file huge"} {
 		if exit, _, err := holt(t.Context(), "", strings.Fields(args)...); exit == cli.ExitDone || !strings.Contains(err, "is larger than") {
 			t.Errorf("holt %s: exit status %d, stderr %.200q; want an error that names a limit", args, exit, err)

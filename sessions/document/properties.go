@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"holt/raftfsm/textfile"
+	"holt/raftfsm/znode"
 	"holt/sessions/document/yamlfile"
 )
 
@@ -20,6 +21,12 @@ var (
 	springSeparator = regexp.MustCompile(`(?m)^[#!]---\s*$`)
 	// foreignEntry matches the lines of env, INI and TOML files to which Java gives another meaning.
 	foreignEntry = regexp.MustCompile(`^(export\s+\w+=|[A-Z][A-Z\d_]*=["']|\[[^=]+\]\s*$)`)
+)
+
+// Limits of a properties file. They keep a wrong file from the library, which is slow and needs much memory.
+const (
+	maxEntryBytes   = znode.MaxPathBytes + znode.MaxDataBytes
+	maxRepeatedKeys = 100_000
 )
 
 // parseProperties converts a Java properties file in UTF-8, UTF-16 or Latin-1 to a mapping. It gives the library one
@@ -37,15 +44,22 @@ func (b *Builder) parseProperties(contents []byte) (*yaml.Node, error) {
 	hasDocuments := springSeparator.MatchString(text)
 	mapping := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
 	values := make(map[string]*yaml.Node)
+	repeated := 0
 	for line, entry := range propertyEntries(text) {
 		value := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: line}
+		if len(entry)-len(`u0000`)*strings.Count(entry, `\`) > maxEntryBytes { // A backslash begins an escape of at most 6 bytes.
+			return nil, yamlfile.ErrorAt(value, "the entry is longer than the limit of %d bytes", maxEntryBytes)
+		}
 		name, data, ok := parseProperty(entry)
 		switch {
 		case !ok:
 			return nil, yamlfile.ErrorAt(value, `the key is missing, or \u is not followed by four hexadecimal digits; write a backslash as \\`)
 		case hasDocuments && strings.HasPrefix(name, "spring.config.activate."):
 			return nil, yamlfile.ErrorAt(value, "the file has several documents, separated by #---; %s", yamlfile.SplitDocuments)
+		case values[name] != nil && repeated == maxRepeatedKeys:
+			return nil, yamlfile.ErrorAt(value, "the file repeats keys more than the limit of %d times", maxRepeatedKeys)
 		case values[name] != nil:
+			repeated++
 			b.warn(line, "the key %.200q is already defined on line %d; the last value is used", name, values[name].Line)
 		case len(values) == b.options.MaxValues:
 			return nil, yamlfile.ErrTooManyValues

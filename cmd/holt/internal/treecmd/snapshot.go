@@ -1,6 +1,7 @@
 package treecmd
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -147,6 +148,9 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *cli.Console, c *cli
 	}
 	shown := con.Progress("snapshot restore", false)
 	plain, err := cmd.decrypt(con, shown.Track(in), cmd.File)
+	if err == nil {
+		plain, err = checkBeginning(plain, cmd.File)
+	}
 	if err != nil {
 		shown.End()
 		return err
@@ -170,6 +174,16 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *cli.Console, c *cli
 	}
 	_, err = fmt.Fprintf(con.Out, "%s, from zxid %d; the cluster is at zxid %d\n", plural.Count(done.Znodes, "znode"), done.From, done.Zxid)
 	return err
+}
+
+// checkBeginning refuses a long input that is no backup, which would otherwise be uploaded in full. It leaves other errors to the
+// reader that it returns.
+func checkBeginning(plain io.Reader, name string) (io.Reader, error) {
+	buffered := bufio.NewReader(plain)
+	if _, err := buffered.Peek(buffered.Size()); err == nil && !backup.IsBackup(buffered) {
+		return nil, cli.Usagef("%s does not start with the header of a holt snapshot; nothing was changed", name)
+	}
+	return buffered, nil
 }
 
 // printRestoredPolicies prints notes and warnings about p, which may be nil, on standard error.
