@@ -266,6 +266,7 @@ linters:
             - holt/raftfsm/acl
             - holt/raftfsm/certs
             - holt/raftfsm/command
+            - holt/raftfsm/textfile
             - holt/raftfsm/guard
             - holt/raftfsm/peer
             - holt/raftfsm/reaper
