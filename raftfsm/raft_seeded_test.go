@@ -44,7 +44,7 @@ func TestRaftsRulesHoldUnderAMixtureOfFaults(t *testing.T) {
 			cfg := raftfsmtest.Config{
 				Members:       []int{3, 3, 3, 4, 5}[rng.IntN(5)],
 				SnapshotBytes: 4 << 10 << rng.IntN(3),
-				TrailingLogs:  1 << rng.IntN(5),
+				TrailingLogs:  1 << rng.IntN(4),
 				Network:       raftfsmtest.RandomNetwork(seed),
 			}
 			withServedCluster(t, cfg, func(_ *testing.T, c *servedCluster) {
@@ -111,16 +111,18 @@ func newMixture(c *servedCluster, rng *rand.Rand) *mixture {
 	m.held = make([]int, c.Len())
 	m.unlucky = rng.IntN(c.Len())
 	var chosen []string
+	kindPercent := 20 + rng.IntN(40)
 	for _, kind := range kinds {
-		if weight := []int{0, 0, 0, 1, 3, 6}[rng.IntN(6)]; weight > 0 {
+		if rng.IntN(100) < kindPercent {
+			weight := []int{1, 3, 6}[rng.IntN(3)]
 			m.faults = append(m.faults, slices.Repeat([]mixedFault{kind}, weight)...)
 			chosen = append(chosen, fmt.Sprintf("%s (%d)", kind.name, weight))
 		}
 	}
 	m.t.Logf("%d founders and %d spares have the faults %q", m.founders, spares, chosen)
-	if rng.IntN(3) > 0 {
+	if rng.IntN(4) > 0 {
 		for i := range c.Len() {
-			c.Disk(i).SlowSnapshots(m.upTo(3 * time.Second))
+			c.Disk(i).SlowSnapshots(time.Duration(rng.IntN(3000)) * time.Millisecond)
 		}
 	}
 	for range rng.IntN(8) {
@@ -169,11 +171,6 @@ func (m *mixture) commonFaults() []mixedFault {
 		{"backlog", func(leader, _, _ int) { m.queueBacklog(leader) }},
 		{"transfer", func(leader, _, other int) { m.askAbout(leader, other, (*raftfsm.Node).Transfer) }},
 		{"addition", func(leader, _, other int) { m.add(leader, m.Spec(other, true)) }},
-		{"new URL", func(leader, _, _ int) { // This change is quick, so several fit into one append.
-			spec := m.Spec(m.Len()-1, true)
-			spec.URL += fmt.Sprint("/", m.rng.Int())
-			m.add(leader, spec)
-		}},
 	}
 }
 
@@ -225,16 +222,20 @@ func (m *mixture) rebuilds() []mixedFault {
 // run takes the steps.
 func (m *mixture) run() {
 	stepsPerFault := 2 + m.rng.IntN(5)
+	configurationPercent := []int{0, 10, 30}[m.rng.IntN(3)]
 	for range mixedSteps {
 		leader, victim, other := m.leaderOrAny(), m.unlucky, m.rng.IntN(m.Len())
 		if m.rng.IntN(4) == 0 {
 			victim = []int{leader, m.rng.IntN(m.Len())}[m.rng.IntN(2)]
 		}
-		if len(m.faults) > 0 && m.rng.IntN(stepsPerFault) == 0 {
+		switch {
+		case len(m.faults) > 0 && m.rng.IntN(stepsPerFault) == 0:
 			fault := m.faults[m.rng.IntN(len(m.faults))]
 			m.t.Logf("%s: %s (leader %d, victim %d, other %d)", time.Now().Format("15:04:05.000"), fault.name, leader, victim, other)
 			fault.inject(leader, victim, other)
-		} else {
+		case m.rng.IntN(100) < configurationPercent:
+			m.changeConfiguration(leader)
+		default:
 			m.write([]int{leader, leader, other}[m.rng.IntN(3)])
 		}
 		m.wait(m.upTo(300 * time.Millisecond))
@@ -362,6 +363,12 @@ func (m *mixture) askAbout(via, i int, request func(*raftfsm.Node, context.Conte
 
 func (m *mixture) add(via int, spec command.MemberSpec) {
 	m.ask(via, func(ctx context.Context, n *raftfsm.Node) { _ = n.AddMember(ctx, spec) })
+}
+
+// changeConfiguration gives a new URL to an observer that never runs. That change is quick and leaves the voters alone, so that
+// configurations can be as common in the log as writes.
+func (m *mixture) changeConfiguration(leader int) {
+	m.add(leader, command.MemberSpec{Name: "absent", RaftAddr: "absent:7", URL: fmt.Sprint("http://absent/", m.rng.Int())})
 }
 
 // write creates a znode, and records the outcome. Its padding makes snapshots due.
