@@ -56,7 +56,7 @@ func TestTheBinaryClientsChartAndDocsDeclareTheVersionOfPackageJSON(t *testing.T
 		"httpapi/clients/typescript/package-lock.json": client,
 		"httpapi/clients/python/pyproject.toml":        client,
 		"cmd/holt/dist/helm/holt/Chart.yaml":           `(?m)^(?:version: |appVersion: v)(\S+)$`,
-		"docs/reference/releases.md":                     `\| (\S+) \(this release\)`,
+		"docs/reference/releases.md":                   `\| (\S+) \(this release\)`,
 	} {
 		matches := regexp.MustCompile(declaration).FindAllSubmatch(read(name), -1)
 		if len(matches) == 0 {
