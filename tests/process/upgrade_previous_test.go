@@ -267,8 +267,10 @@ func TestAMixedClusterReplacesAMemberAndSurvivesItsLeader(t *testing.T) {
 			for _, m := range c.Members {
 				start(m)
 			}
+			for _, m := range c.Members {
+				harness.Eventually(t, harness.SettleTime, "member "+m.Name+" has the cluster's version", func() bool { return c.stateFormat(m) == 10 })
+			}
 			c.lead(leader)
-			harness.Eventually(t, harness.SettleTime, "the cluster has its version", func() bool { return c.stateFormat(away) == 10 })
 			away.Kill()
 			writeUntilLogIsCompacted(t, leader)
 			start(added)
@@ -292,7 +294,11 @@ func TestAMixedClusterReplacesAMemberAndSurvivesItsLeader(t *testing.T) {
 				_, err := survivors.Client(0).Put(t.Context(), "/kept/child", nil, client.Any())
 				return err == nil
 			})
-			survivors.Equal()
+			for _, m := range survivors.Members {
+				if got := c.mustSend(m, "GET", "/v1/znodes/kept?consistency=linearizable", ""); got != "acknowledged" {
+					t.Errorf("member %s has /kept = %q, want the acknowledged value", m.Name, got)
+				}
+			}
 		})
 	}
 }
