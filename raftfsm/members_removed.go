@@ -11,6 +11,7 @@ import (
 	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
+	"holt/raftfsm/znode"
 )
 
 // membershipResponse tells a member whether it still belongs to the cluster. It is encoded as JSON, because other
@@ -23,6 +24,9 @@ type membershipResponse struct {
 	Process command.Origin `json:",omitempty"`
 	// Unreachable means that the responder could not connect to the address in the request. Older releases do not try.
 	Unreachable bool `json:",omitempty"`
+	// Lineage and LogEnd describe the responder's log. Older releases omit them.
+	Lineage znode.Lineage `json:",omitempty"`
+	LogEnd  logEnd
 }
 
 const (
@@ -38,7 +42,7 @@ const (
 func (n *Node) onMember(ctx context.Context, from peer.Peer, _ byte, addr []byte) ([]byte, error) {
 	r, servers := n.role(), n.servers()
 	current := n.Ready() && n.IsMember() && r.leader != ""
-	a := membershipResponse{Sure: current && r.leader != from.Name, Process: n.proposals.origin}
+	a := membershipResponse{Sure: current && r.leader != from.Name, Process: n.proposals.origin, Lineage: n.lineage(), LogEnd: n.logEnd()}
 	if i := indexOf(servers, from.Name); i >= 0 {
 		a.Member = true
 		if current { // The leader may be a replacement, which has the caller's name.

@@ -173,21 +173,22 @@ func (n *Node) watchSeat() {
 	}
 }
 
-// inviteDials asks the voters that have responded to dial the seat's address, unless one of them has a leader.
+// inviteDials asks the voters of this member's lineage whose logs are behind its own to dial the seat's address.
 //
-// A voter that has missed this member's addition or move does not dial that address by itself, so this process could not
-// campaign after a restart. The dial proves as much as any other, because it reaches only the process that holds the seat.
+// Such a voter may have missed this member's addition or move. It would never dial that address by itself, and this process
+// could not campaign after a restart. The dial proves as much as any other, because it reaches only the process at the seat.
+//
+// Any other voter has a reason not to dial: it knows that this member has been removed or replaced, or it has lost its
+// directory. Its dial would only let an outdated member campaign, and empty founders could even elect that member.
 func (n *Node) inviteDials(addr string, views membershipViews) {
-	for _, view := range views {
-		if view.Sure || view.Addr != "" {
-			return // The leader dials every member.
+	lineage, end := n.lineage(), n.logEnd()
+	var behind []server
+	for _, s := range n.voters() {
+		if view := views[s.Name]; lineage != 0 && view.Lineage == lineage && end.after(view.LogEnd) {
+			behind = append(behind, s)
 		}
 	}
-	responded := slices.DeleteFunc(n.voters(), func(s server) bool {
-		_, ok := views[s.Name]
-		return !ok
-	})
-	n.askMemberships(responded, addr)
+	n.askMemberships(behind, addr)
 }
 
 // findSeatHolder returns an error that wraps ErrSeatTaken if another process responds as this member. recorded is the address in

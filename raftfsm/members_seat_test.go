@@ -167,6 +167,62 @@ func TestAMovedMemberCampaignsBesideAVoterThatMissedItsMove(t *testing.T) {
 	})
 }
 
+// replaceMachine moves a follower to a copy of its machine, and returns both. The old machine is down and keeps its disk.
+func replaceMachine(t *testing.T, c *raftfsmtest.Cluster) (old, replacement int) {
+	t.Helper()
+	awaitRules(c)
+	c.Converge()
+	old = c.Followers()[0]
+	c.Crash(old)
+	replacement = c.Copy(old)
+	c.Start(replacement)
+	addMember(t, c, c.Leader(), c.Spec(replacement, true))
+	waitVoter(c, replacement)
+	c.Converge()
+	return old, replacement
+}
+
+// A machine that has been replaced starts again while the cluster has no leader. It must not gain its former seat then, because it
+// would never find out that another process holds it.
+func TestAReplacedMachineThatStartsDuringAnOutageGetsNoSeat(t *testing.T) {
+	tier.Slow(t)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		old, replacement := replaceMachine(t, c)
+		down := []int{replacement, (old + 1) % 3}
+		c.LosePowerTogether(down...)
+		time.Sleep(2 * time.Second)
+		c.Start(old)
+		time.Sleep(5 * time.Second)
+		for _, i := range down {
+			c.Start(i)
+		}
+		time.Sleep(10 * time.Second)
+		if err := c.Node(old).CheckSeat(); !errors.Is(err, raftfsm.ErrSeatTaken) {
+			t.Errorf("on the old machine, CheckSeat() = %v, want ErrSeatTaken", err)
+		}
+	})
+}
+
+// A founder has moved, and restarts after the three original machines have been wiped. They know its name as a voter and would
+// elect it, although it may lack acknowledged writes. It therefore must not gain its seat from them.
+func TestEmptyFoundersDoNotDialAMemberThatHasMoved(t *testing.T) {
+	tier.Slow(t)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		_, replacement := replaceMachine(t, c)
+		c.LosePowerTogether(0, 1, 2, replacement)
+		allowSecondHistory(c)
+		for i := range 3 {
+			c.Empty(i)
+			c.Start(i)
+		}
+		c.Start(replacement)
+		time.Sleep(5 * time.Second)
+		if err := c.Node(replacement).CheckSeat(); err == nil {
+			t.Errorf("the moved member holds its seat among the empty founders\n%s", c.Describe())
+		}
+	})
+}
+
 // A read index request can confirm the leader's term, but a copy of a member is no voter. Its request must not make a quorum with
 // a leader that is cut off, because the real member may be electing another one.
 func TestACopyDoesNotConfirmAnIsolatedLeader(t *testing.T) {

@@ -34,8 +34,8 @@ import (
 //     grows only by committed entries, and each repeat passes the remaining filters again.
 //  2. guard.Transport: a leader whose disk hangs falls silent, an append commits no entry beyond its own, no damaged entry is
 //     sent, and an acknowledgment counts only once the leader's own copy is durable.
-//  3. memberTransport: nothing is sent under a term that this member has left or resigned, a member that may not campaign
-//     requests no votes, and each request names the sender's lineage.
+//  3. memberTransport: no append or snapshot is sent under a term that this member has left or resigned, a member that may not
+//     campaign requests no votes, and each request names the sender's lineage.
 //
 // The library's writes pass these:
 //
@@ -91,12 +91,12 @@ func (n *Node) filterRPCs(from <-chan raft.RPC) <-chan raft.RPC {
 // A member without a lineage sponsors no candidate, because it cannot tell its own cluster from an earlier one. Founders that
 // have lost their directories would otherwise elect any old member that still runs, although it may lack acknowledged writes.
 func (n *Node) sponsor(request any) any {
-	var lastTerm, lastIndex uint64
+	var candidate logEnd
 	switch req := request.(type) {
 	case *raft.RequestVoteRequest:
-		lastTerm, lastIndex = req.LastLogTerm, req.LastLogIndex
+		candidate = logEnd{req.LastLogTerm, req.LastLogIndex}
 	case *raft.RequestPreVoteRequest:
-		lastTerm, lastIndex = req.LastLogTerm, req.LastLogIndex
+		candidate = logEnd{req.LastLogTerm, req.LastLogIndex}
 	default:
 		return request
 	}
@@ -105,7 +105,7 @@ func (n *Node) sponsor(request any) any {
 	}
 	voters := n.voters()
 	known := indexOf(voters, string(requestHeader(request).ID)) >= 0
-	if known || len(voters) == 0 || n.compareWithLog(lastTerm, lastIndex) <= 0 {
+	if known || len(voters) == 0 || !candidate.after(n.logEnd()) {
 		return request
 	}
 	return guard.Sponsored{Request: request, Sponsor: raft.ServerID(voters[0].Name)}

@@ -139,11 +139,7 @@ func (m *mixture) commonFaults() []mixedFault {
 			m.LosePower(victim)
 			m.keepDown(victim, m.upTo(longestFault))
 		}},
-		{"absence", func(_, _, _ int) {
-			if m.held[m.unlucky] == 0 {
-				m.keepDown(m.unlucky, m.upTo(longestAbsence))
-			}
-		}},
+		{"absence", func(_, _, _ int) { m.sendAway() }},
 		{"isolation", func(_, victim, _ int) {
 			m.Isolate(victim)
 			m.mendOneByOne(victim)
@@ -185,6 +181,11 @@ func (m *mixture) removals() []mixedFault {
 			m.askAbout(leader, i, (*raftfsm.Node).RemoveMember)
 		}
 	}
+	replace := func(leader, _, other int) {
+		const promotionTime = 3 * time.Second
+		m.add(leader, m.Spec(m.founders+m.rng.IntN(m.Len()-m.founders), true))
+		m.later(promotionTime+m.upTo(longestFault), func() { remove(other % m.founders) })
+	}
 	return []mixedFault{
 		{"demotion", func(leader, _, other int) {
 			if maySpare(leader) {
@@ -195,10 +196,10 @@ func (m *mixture) removals() []mixedFault {
 			remove(other)
 			m.later(m.upTo(longestFault), func() { m.add(m.leaderOrAny(), m.Spec(other, true)) })
 		}},
-		{"replacement", func(leader, _, other int) {
-			const promotionTime = 3 * time.Second
-			m.add(leader, m.Spec(m.founders+m.rng.IntN(m.Len()-m.founders), true))
-			m.later(promotionTime+m.upTo(longestFault), func() { remove(other % m.founders) })
+		{"replacement", replace},
+		{"replacement while a member is away", func(leader, victim, other int) {
+			m.sendAway()
+			replace(leader, victim, other)
 		}},
 	}
 }
@@ -299,6 +300,13 @@ func (m *mixture) keepDown(i int, length time.Duration) {
 	m.Crash(i)
 	m.held[i]++
 	m.later(length, func() { m.held[i]-- })
+}
+
+// sendAway keeps the unlucky member down for long, often until the end of the run.
+func (m *mixture) sendAway() {
+	if m.held[m.unlucky] == 0 {
+		m.keepDown(m.unlucky, time.Duration(m.rng.Int64N(int64(longestAbsence))))
+	}
 }
 
 // mendOneByOne mends each link of a member at its own time. The data that was held back may be lost.

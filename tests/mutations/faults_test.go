@@ -595,8 +595,8 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a vote is stored for a log that is one entry short",
 		pkg:  "raftfsm",
-		old:  "cmp.Compare(lastIndex, index)",
-		new:  "cmp.Compare(lastIndex+1, index)",
+		old:  "!n.logEnd().after(candidate) &&",
+		new:  "!n.logEnd().after(logEnd{candidate.Term, candidate.Index + 1}) &&",
 		test: "TestPredictedVotesAreThoseThatTheLibraryGrants",
 	}, {
 		name: "a member ignores a leader that contradicts its applied entries",
@@ -2142,6 +2142,18 @@ var faults = map[string][]mutation{
 		new:  "_ = admitted",
 		test: "TestAVoterThatMissedAChangeOfMembershipHelpsToElectALeader",
 	}, {
+		name: "a voter that knows of a replacement dials the old machine",
+		pkg:  "raftfsm",
+		old:  " && end.after(view.LogEnd)",
+		new:  " && end.Index > 0",
+		test: "TestAReplacedMachineThatStartsDuringAnOutageGetsNoSeat",
+	}, {
+		name: "an empty founder dials an old member",
+		pkg:  "raftfsm",
+		old:  "lineage != 0 && view.Lineage == lineage",
+		new:  "lineage != 0",
+		test: "TestEmptyFoundersDoNotDialAMemberThatHasMoved",
+	}, {
 		name: "a restarted candidate waits to be dialed",
 		pkg:  "raftfsm",
 		old:  "\t\t\tn.inviteDials(addr, views)\n",
@@ -2156,8 +2168,8 @@ var faults = map[string][]mutation{
 	}, {
 		name: "an unknown candidate that is behind is considered",
 		pkg:  "raftfsm",
-		old:  " || n.compareWithLog(lastTerm, lastIndex) <= 0",
-		new:  " || lastTerm+lastIndex == 0",
+		old:  "!candidate.after(n.logEnd())",
+		new:  "n.logEnd().after(candidate)",
 		test: "TestOnlyAnUnknownCandidateWithALaterLogIsSponsored",
 	}, {
 		name: "a deposed leader sends under its old term",
