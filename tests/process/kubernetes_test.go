@@ -32,7 +32,7 @@ type statefulSet struct {
 }
 
 // Processes with the variables of docs/kubernetes.yaml form a cluster when pod names are replaced by local addresses.
-// They pass the probes, accept the Service's host names, and admit a member configured as in docs/operations/kubernetes-manifest.md.
+// They pass the probes, accept the Service's host names, and admit a member configured as in docs/operations/kubernetes.md.
 func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 	t.Parallel()
 	var set statefulSet
@@ -101,11 +101,11 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 	}
 
 	// A pod listens on all interfaces, so it can join only if the page gives it addresses to advertise.
-	_, block, _ := strings.Cut(readFile(t, "docs/operations/kubernetes-manifest.md"), "```yaml\n")
+	_, block, _ := strings.Cut(readFile(t, "docs/operations/kubernetes.md"), "```yaml\n")
 	block, _, _ = strings.Cut(block, "```")
 	var variables []struct{ Name, Value string }
 	if _, err := yaml.Unmarshal([]byte(block), &variables, yaml.DecodeOpts{}); err != nil || len(variables) != 3 {
-		t.Fatalf("docs/operations/kubernetes-manifest.md sets %v (error: %v), want HOLT_JOIN, HOLT_RAFT_ADVERTISE and HOLT_URL", variables, err)
+		t.Fatalf("docs/operations/kubernetes.md sets %v (error: %v), want HOLT_JOIN, HOLT_RAFT_ADVERTISE and HOLT_URL", variables, err)
 	}
 	added := bin.NewMember(t, "more-0")
 	added.Env["HOLT_PEER_SECRET"] = members[0].Env["HOLT_PEER_SECRET"]
