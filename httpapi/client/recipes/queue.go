@@ -33,6 +33,8 @@ const (
 	// waitPerDeniedItem shortens the wait of a consumer that has tried items in vain, because a change of their permissions may
 	// not end it. The rate of its requests thus does not grow with their number.
 	waitPerDeniedItem = 2 * time.Second
+	// maxExpiredClaims is how many claims may expire on their way before Take fails. Each of them uses up an attempt.
+	maxExpiredClaims = 2
 )
 
 // Queue delivers each item to one worker, roughly in the order in which the items were added.
@@ -50,6 +52,9 @@ type Queue struct {
 	RequiredSession string
 	// Worker is the label that operators see on the claims of Take. The default is the host name and the process ID.
 	Worker string
+	// CallerRenews keeps Take from renewing a claim whose response was late. It is for a worker that always calls Item.Extend
+	// before it starts to work.
+	CallerRenews bool
 
 	session *client.Session
 	path    string
@@ -100,12 +105,13 @@ func Enqueue(ctx context.Context, c *client.Client, path string, data []byte, ac
 // permission to finish, and fails with NoAuth if the permissions of the queue rule out all of them.
 //
 // The claim has nearly all of its time when Take returns. If a late response has used up more than a tenth of it, and more
-// than 100 ms, Take first renews the claim, or takes another item if the claim has expired.
+// than 100 ms, Take first renews the claim. If that does not help, or ctx ends meanwhile, Take returns the claim with the time
+// that it has left. If the claim has expired, Take claims once more, and fails with ErrTaken if that claim expires too.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
-	for {
+	for claims := 1; ; claims++ {
 		i, err := q.claim(ctx, within)
-		if err != nil {
-			return nil, err
+		if err != nil || q.CallerRenews {
+			return i, err
 		}
 		switch err := i.restoreTime(ctx, within); {
 		case err == nil:
@@ -113,9 +119,15 @@ func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 		case !errors.Is(err, ErrTaken):
 			_ = i.Return(ctx) // Otherwise the claim expires.
 			return nil, err
+		case claims == maxExpiredClaims:
+			return nil, fmt.Errorf("the responses arrive too late for a claim of %s: %w", within, err)
 		}
 	}
 }
+
+// Adopt makes an item that was taken from the same path use the session of q. A claim outlasts the session that has made it,
+// so a worker that has lost its session can keep its item.
+func (q *Queue) Adopt(i *Item) { i.queue = q }
 
 // claim is like Take, but a late response may have used up any part of the claim's time.
 func (q *Queue) claim(ctx context.Context, within time.Duration) (*Item, error) {

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,7 +30,7 @@ type Item struct {
 	Token uint64
 
 	queue     *Queue
-	claimedAt time.Time // when the claim was requested; the cluster counts its time from a later moment
+	claimedAt time.Time // when Take requested or renewed the claim; the cluster counts its time from a later moment
 }
 
 // load copies the data and the identity of the item from its znode.
@@ -84,27 +85,41 @@ const (
 	// A response is late if it has used up 1/lateDivisor of a claim's time, and at least minLateDelay.
 	lateDivisor  = 10
 	minLateDelay = 100 * time.Millisecond
-	// maxLateRenewals bounds the renewals of a new claim, because a cluster that is always slow can do no better.
+	// maxLateRenewals bounds the renewals of a new claim on a link whose delay keeps changing.
 	maxLateRenewals = 3
 )
 
-// restoreTime renews a new claim for as long as the responses are late.
+// restoreTime renews a new claim whose response was late, until a response is timely or about as slow as the previous one. It
+// returns nil if the claim is still valid, even if a renewal has failed.
 func (i *Item) restoreTime(ctx context.Context, ttl time.Duration) error {
-	ctx, cancel := cleanup.Context(ctx) // Take also returns an item that arrives just after its context has ended.
+	tolerance := max(ttl/lateDivisor, minLateDelay)
+	delay := time.Since(i.claimedAt)
+	if delay <= tolerance {
+		return nil
+	}
+	renewing, cancel := cleanup.Outlast(ctx) // Giving up the item would use up one of its attempts.
 	defer cancel()
-	sent := i.claimedAt
+	var err error
 	for range maxLateRenewals {
-		if time.Since(sent) <= max(ttl/lateDivisor, minLateDelay) {
+		sent := time.Now()
+		if err = i.Extend(renewing); errors.Is(err, client.NoAuth) {
+			// This is done only once, because each new claim raises the estimate of the item's attempts.
+			if err = i.replaceClaim(renewing, ttl); err != nil {
+				return err // The token may have changed.
+			}
 			break
 		}
-		sent = time.Now()
-		err := i.Extend(ctx)
-		if errors.Is(err, client.NoAuth) {
-			err = i.replaceClaim(ctx, ttl)
-		}
 		if err != nil {
-			return err
+			break
 		}
+		previous := delay
+		i.claimedAt, delay = sent, time.Since(sent)
+		if delay <= tolerance || (delay-previous).Abs() <= tolerance || ctx.Err() != nil {
+			break
+		}
+	}
+	if errors.Is(err, ErrTaken) || errors.Is(err, client.SessionExpired) || time.Since(i.claimedAt) >= max(ttl, tolerance) {
+		return cmp.Or(err, fmt.Errorf("%s: %w", i.Path, ErrTaken))
 	}
 	return nil
 }
@@ -117,11 +132,12 @@ func (i *Item) replaceClaim(ctx context.Context, ttl time.Duration) error {
 	if z, err := i.queue.session.Client().Get(ctx, path, client.Local); err == nil { // It is only for display.
 		label = z.Data
 	}
+	sent := time.Now()
 	done, err := i.releaseWith(ctx, client.CreateOp(path, label, client.Making{Mode: client.PersistentWithTTL, TTL: ttl, ACL: i.queue.ACL}))
 	if err != nil {
 		return err
 	}
-	i.Token = done.Zxid
+	i.Token, i.claimedAt = done.Zxid, sent
 	return nil
 }
 

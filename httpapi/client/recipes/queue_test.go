@@ -6,16 +6,19 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
 )
 
@@ -386,5 +389,83 @@ func TestTakeAfterATimelyResponseWritesOnce(t *testing.T) {
 	_, err := q.Take(testContext(t), time.Hour)
 	if writes := s.State().Zxid - before; err != nil || writes != 1 {
 		t.Errorf("Take() = %v after %d writes, want an item after 1", err, writes)
+	}
+}
+
+// slowQueue returns a queue whose member gives every claim the same item. Each response is late by delay, and the renewals
+// have the given status. It must be called in a synctest bubble. writes lists the requests about the claim.
+func slowQueue(t *testing.T, delay time.Duration, renewal int) (q *Queue, writes *[]string) {
+	writes = new([]string)
+	var mu sync.Mutex
+	member := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Holt-Zxid", "1")
+		if strings.HasPrefix(r.URL.Path, "/v1/claims") || r.URL.Path == "/v1/txn" {
+			mu.Lock()
+			*writes = append(*writes, r.Method+" "+strings.Split(r.URL.Path, "/")[2])
+			mu.Unlock()
+			background.Sleep(r.Context(), delay)
+		}
+		switch {
+		case strings.HasPrefix(r.URL.Path, "/v1/sessions"):
+			_, _ = io.WriteString(w, `{"id":"0123","owner":"s1","timeout_ms":60000,"expires_in_ms":60000,"next_keepalive_ms":20000}`)
+		case r.Method == http.MethodPut && renewal != http.StatusOK:
+			w.WriteHeader(renewal)
+			fmt.Fprintf(w, `{"code":%q}`, map[int]wire.Code{http.StatusForbidden: wire.NoAuth, http.StatusNotFound: wire.NoNode}[renewal])
+		case r.URL.Path == "/v1/txn":
+			_, _ = io.WriteString(w, `{"zxid":2,"results":[{},{}]}`)
+		default:
+			_, _ = io.WriteString(w, `{"path":"/jobs/item-0000000000","attempt":1,"fencing_token":1,"encoding":"utf8"}`)
+		}
+	}
+	c, err := client.New(client.Config{Endpoints: []string{"member"}, HTTP: &http.Client{Transport: handlerTransport(member)}})
+	must(t, err)
+	t.Cleanup(func() { c.Close() })
+	s, err := c.OpenSession(t.Context(), time.Minute)
+	must(t, err)
+	t.Cleanup(s.Leave)
+	return NewQueue(s, "/jobs"), writes
+}
+
+// handlerTransport serves requests without a network.
+type handlerTransport http.HandlerFunc
+
+func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h(w, r)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	res := w.Result()
+	res.Request = r
+	return res, nil
+}
+
+// On a link that is always slow, Take neither gives up a valid claim nor repeats a request that cannot help.
+func TestTakeOnASlowLink(t *testing.T) {
+	const claim, renew, replace = "POST claims", "PUT claims", "POST txn"
+	for _, tt := range []struct {
+		name                 string
+		delay, within, limit time.Duration
+		renewal              int
+		want                 []string
+		wantErr              error
+	}{
+		{"steady", time.Second, 5 * time.Second, time.Minute, http.StatusOK, []string{claim, renew}, nil},
+		{"without the write permission", time.Second, 5 * time.Second, time.Minute, http.StatusForbidden, []string{claim, renew, replace}, nil},
+		{"the context ends during the renewal", time.Second, 5 * time.Second, 1500 * time.Millisecond, http.StatusOK, []string{claim, renew}, nil},
+		// After so long a silence, the client sends a copy of each request.
+		{"the renewal is cut off", 3 * time.Second, 20 * time.Second, 3500 * time.Millisecond, http.StatusOK, []string{claim, claim, renew, renew}, nil},
+		{"slower than the claim", time.Second, time.Second / 2, time.Minute, http.StatusNotFound, []string{claim, renew, claim, renew}, ErrTaken},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, writes := slowQueue(t, tt.delay, tt.renewal)
+				ctx, cancel := context.WithTimeout(t.Context(), tt.limit)
+				defer cancel()
+				if _, err := q.Take(ctx, tt.within); !errors.Is(err, tt.wantErr) || !slices.Equal(*writes, tt.want) {
+					t.Errorf("Take() = %v after %q, want %v after %q", err, *writes, tt.wantErr, tt.want)
+				}
+			})
+		})
 	}
 }
