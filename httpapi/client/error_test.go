@@ -2,11 +2,13 @@ package client_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,4 +122,31 @@ func TestForeignSuccessRenewsNoSession(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A stream stays at a member that is not ready, if the only other endpoint is a maintenance page.
+func TestForeignSuccessIsNoSignOfReadiness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var streams atomic.Int32
+		respond := func(host string, r *http.Request) (*http.Response, error) {
+			switch {
+			case host == "gateway":
+				return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, nil
+			case r.URL.Path == "/v1/watch":
+				streams.Add(1)
+				return streamOf(r, open(1), hang{})
+			case r.URL.Path == "/readyz":
+				return problemOf(r, http.StatusServiceUnavailable, wire.NoLeader, "")
+			}
+			return jsonOf(r, http.StatusOK, `{"zxid":1}`)
+		}
+		c := connect(t, client.Config{Endpoints: []string{"member", "gateway"}, HTTP: &http.Client{Transport: responder(respond)}})
+		ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
+		defer cancel()
+		for range c.Watch(ctx, client.WatchOptions{Paths: []string{"/a"}}) {
+		}
+		if n := streams.Load(); n != 1 || c.Endpoint() != "http://member" {
+			t.Errorf("after %d streams, calls start at %s, want 1 stream and http://member", n, c.Endpoint())
+		}
+	})
 }

@@ -168,5 +168,6 @@ func (c *shared) probe(ctx context.Context, endpoint string, timeout time.Durati
 	defer res.Body.Close()
 	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, maxProblem)) // so that the connection can be reused
 	c.heardFrom(endpoint)
-	return res.StatusCode < http.StatusInternalServerError, nil // A proxy may not forward this route.
+	// A proxy may refuse this route and still forward the others, but a success in place of a member may be a maintenance page.
+	return res.StatusCode < http.StatusInternalServerError && !isForeignSuccess(res), nil
 }
