@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -536,5 +537,75 @@ func TestProgramAwaitsARenewalAfterALateResponse(t *testing.T) {
 				t.Errorf("got status %d and %q, want 0 and %q", status, out, tt.want)
 			}
 		})
+	}
+}
+
+// A claim that ends before its program has started does not bring the item closer to the dead letters.
+func TestUnstartedItemKeepsItsAttempt(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		flags      string
+		fault      func(e *scriptEnv)
+		wantClaims int32
+	}{
+		"the claim expires":   {"--session-timeout 30s", func(e *scriptEnv) { e.server.Apply(znode.DeleteOp(znode.MustPath("/jobs/item-0000000000/taken"))) }, 2},
+		"the session is lost": {"--session-timeout 3s", func(*scriptEnv) { time.Sleep(3500 * time.Millisecond) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, "echo ran $HOLT_ATTEMPT")
+			var claims atomic.Int32
+			var failing, failed atomic.Bool
+			e.server.Before(func(w http.ResponseWriter, r *http.Request) {
+				switch isClaim := strings.HasPrefix(r.URL.Path, "/v1/claims"); {
+				case r.Header.Get("Forwarded") != "":
+				case isClaim && r.Method == http.MethodPost:
+					r.Header.Set("Forwarded", "by=test")
+					e.server.ServeHTTP(w, r)
+					if w.Header().Get("Idempotent-Replayed") == "" {
+						claims.Add(1)
+					}
+				case isClaim && !failed.Swap(true):
+					failing.Store(true)
+					tt.fault(e)
+					failing.Store(false)
+				case failing.Load():
+					w.WriteHeader(http.StatusBadGateway)
+				}
+			})
+			status, out := e.run("timeout 30 holt queue take /jobs --dead-letter /failed --max-attempts 1 " + tt.flags + " -- sh program")
+			if status != cli.ExitDone || out != "ran 1\n" || claims.Load() != tt.wantClaims {
+				t.Errorf("got status %d and %q after %d claims, want 0 and a first attempt after %d", status, out, claims.Load(), tt.wantClaims)
+			}
+		})
+	}
+}
+
+// If the transaction of holt once is applied but never confirmed, the job still runs exactly once in its period: in that call
+// while its session lasts, and otherwise in the next one.
+func TestOnceKeepsItsPeriodAfterAnUnknownOutcome(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, sessionEnds := range []bool{false, true} {
+		e := newScriptEnv(t, "")
+		e.server.Before(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/txn" || r.Header.Get("Forwarded") != "" {
+				return
+			}
+			r.Header.Set("Forwarded", "by=test")
+			e.server.ServeHTTP(httptest.NewRecorder(), r)
+			if sessionEnds {
+				e.server.Advance(time.Minute)
+			}
+			_, _ = io.WriteString(w, `{"status":"maintenance"}`)
+		})
+		const line = "holt once /x --every 1h --timeout 3s -- echo ran"
+		_, first := e.run(line)
+		e.server.Before(nil)
+		_, second := e.run(line)
+		if strings.Contains(first, "ran\n") == sessionEnds || strings.Contains(second, "ran\n") != sessionEnds {
+			t.Errorf("two calls printed %q and %q, want one run, which is in the second call = %t", first, second, sessionEnds)
+		}
 	}
 }

@@ -142,6 +142,8 @@ type leaseRequest struct {
 	retry bool
 	// prepare, if not nil, is called before each session is opened.
 	prepare func(context.Context, *client.Client) error
+	// abandon, if not nil, gives up what acquire has kept for the next session, when there will be none.
+	abandon func(context.Context, *client.Client)
 }
 
 // runWithLease opens a session, acquires a lease, runs a program while the lease lasts, and closes the session.
@@ -160,6 +162,9 @@ func (f *runFlags) runWithLease(ctx context.Context, con *cli.Console, flags *cl
 	f.NameAfter(args)
 	s, l, err := f.acquireLease(ctx, c, req)
 	if err != nil {
+		if req.abandon != nil {
+			req.abandon(ctx, c)
+		}
 		return notRun(err)
 	}
 	env := childEnv(flags, append(l.env, "HOLT_SESSION="+string(s.ID))...)

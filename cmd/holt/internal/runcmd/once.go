@@ -25,6 +25,7 @@ import (
 	"holt/cmd/holt/setting"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
 )
 
@@ -224,11 +225,52 @@ func (cmd *Once) claimPeriod(ctx context.Context, c *client.Client, s *client.Se
 			return cmd.runLease(c, s, record, last, done.Results[0].Stat, con), nil
 		case errors.As(err, &failed) && failed.Code() == client.NodeExists && failed.Problem.Path == cmd.Path+runningChild:
 			return nil, skip("the last run is still in progress")
+		case errors.Is(err, client.OutcomeUnknown), errors.Is(err, client.SessionExpired):
+			if stat := cmd.awaitOwnRun(ctx, c, s, record); stat != nil {
+				return cmd.runLease(c, s, record, last, stat, con), nil
+			}
+			// Once the session has ended, the transaction can no longer be applied.
+			_ = cli.CloseSession(ctx, s)
+			if stat, _, _ := cmd.findOwnRun(ctx, c, s, record); stat != nil {
+				_ = cmd.runLease(c, s, record, last, stat, con).finish(ctx, errLeaseTooShort) // This gives the turn back.
+			}
+			return nil, err
 		case !errors.Is(err, client.BadVersion) && !errors.Is(err, client.NodeExists) && !errors.Is(err, client.NoNode):
 			return nil, err
 		}
 	}
 	return nil, fmt.Errorf("%s keeps being changed by other clients", cmd.Path)
+}
+
+// awaitOwnRun returns the stat of the record if the session owns the running child, and otherwise nil. It waits out an outage
+// for at most one session timeout.
+func (cmd *Once) awaitOwnRun(ctx context.Context, c *client.Client, s *client.Session, record runRecord) *wire.Stat {
+	for end := time.Now().Add(s.Timeout); ctx.Err() == nil && time.Now().Before(end); background.Sleep(ctx, reconnectInterval) {
+		switch stat, running, err := cmd.findOwnRun(ctx, c, s, record); {
+		case running:
+			return stat
+		case !client.IsOutage(err):
+			return nil
+		}
+	}
+	return nil
+}
+
+// findOwnRun returns the stat of the job's znode if the session has stored the record there, and otherwise nil. running
+// reports whether the session also still owns the running child.
+func (cmd *Once) findOwnRun(ctx context.Context, c *client.Client, s *client.Session, record runRecord) (_ *wire.Stat, running bool, _ error) {
+	ctx = context.WithoutCancel(ctx) // The turn must also be given back after an interrupt or the loss of the session.
+	z, err := c.Get(ctx, cmd.Path, client.Linearizable)
+	if err != nil || !bytes.Equal(z.Data, record.encode()) {
+		return nil, false, err
+	}
+	switch child, err := c.Get(ctx, cmd.Path+runningChild, client.Linearizable); {
+	case errors.Is(err, client.NoNode):
+		return &z.Stat, false, nil
+	case err != nil || child.Stat.EphemeralOwner != s.Owner: // Another call on this host can compose the same record.
+		return nil, false, err
+	}
+	return &z.Stat, true, nil
 }
 
 // readRecord returns the record of the last run, or nil if there was none, and the znode's ETag if it exists.

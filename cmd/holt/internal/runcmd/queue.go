@@ -64,6 +64,29 @@ type takeFlags struct {
 
 	inherited  string // the public name of the session in --session
 	subcommand string // for messages
+
+	pending   *recipes.Item // an item that is claimed, but waits for a session in which its program can start
+	unstarted unstartedClaims
+}
+
+// unstartedClaims counts a worker's claims that have ended before the program started, for the latest item that had one. The
+// cluster counts every claim as an attempt, so the worker subtracts these.
+type unstartedClaims struct {
+	uid   string
+	count int
+}
+
+func (u *unstartedClaims) add(item *recipes.Item) {
+	if u.uid != item.UID {
+		*u = unstartedClaims{uid: item.UID}
+	}
+	u.count++
+}
+
+func (u *unstartedClaims) discount(item *recipes.Item) {
+	if u.uid == item.UID {
+		item.Attempt = max(1, item.Attempt-u.count)
+	}
 }
 
 type queueTakeCmd struct {
@@ -111,7 +134,8 @@ func (cmd *takeFlags) runWithItem(ctx context.Context, con *cli.Console, args []
 	if err := checkProgram(args); err != nil {
 		return err
 	}
-	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, args, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
+	req := leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited, abandon: cmd.returnPending}
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, args, req)
 }
 
 func (cmd *takeFlags) warn(con *cli.Console, err error) {
@@ -181,6 +205,7 @@ func (cmd *takeFlags) queue(s *client.Session) *recipes.Queue {
 	q.ACL = string(cmd.ACL)
 	q.Worker = cmd.ChosenName()
 	q.RequiredSession = cmd.inherited
+	q.CallerRenews = true
 	q.Try = cmd.Wait != nil && *cmd.Wait == 0
 	return q
 }
@@ -222,6 +247,8 @@ const (
 	defaultMaxAttempts = 5
 	// claimRenewals is how often a claim is renewed within one session timeout.
 	claimRenewals = 4
+	// maxExpiredClaims is how many claims in a row may expire before their first renewal. The take then fails.
+	maxExpiredClaims = 2
 )
 
 // claimItem waits for an item and returns the claim on it as a lease. After a failure, interrupted reports whether the
@@ -230,32 +257,16 @@ func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client
 	if err := cmd.checkRenewable(ctx, c); err != nil {
 		return nil, nil, err
 	}
-	item, err := cmd.queue(s).Take(ctx, s.Timeout)
-	// An item can be out of attempts already, for example if it crashed the host of its last worker.
-	for err == nil && cmd.outOfAttempts(item.Attempt-1) {
-		if err = cmd.moveToDeadLetter(ctx, item, item.Attempt-1, con); err == nil {
-			item, err = cmd.queue(s).Take(ctx, s.Timeout)
-		}
-	}
-	if err == nil {
-		if err = awaitRenewal(ctx, s); err != nil {
-			giveBack(ctx, c, item)
-		}
-	}
+	claim, err := cmd.renewedClaim(ctx, c, s, con)
 	if err != nil {
-		return nil, nil, cmd.explainEmpty(ctx, c, err)
-	}
-	claim := &itemClaim{item: item, session: s}
-	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
-	if err := claim.renew(renewing); err != nil {
-		stopRenewing()
-		if errors.Is(err, client.NoAuth) {
-			cmd.delay(context.WithoutCancel(ctx), item, err)
-		} else {
-			giveBack(ctx, c, item)
-		}
 		return nil, nil, err
 	}
+	if err := awaitRenewal(ctx, s); err != nil && !waitElapsed(ctx) { // --wait limits only the wait for an item.
+		return nil, nil, err
+	}
+	item := claim.item
+	cmd.pending = nil
+	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	var renewer sync.WaitGroup
 	renewer.Go(func() { claim.keepRenewing(renewing) })
 	env := append(dataVariable(item.Data), "HOLT_PATH="+item.Path, "HOLT_ATTEMPT="+strconv.Itoa(item.Attempt),
@@ -265,6 +276,62 @@ func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client
 		renewer.Wait()
 		return cmd.settleItem(ctx, c, item, runErr, interrupted(ctx), con)
 	}}, item, nil
+}
+
+// renewedClaim renews the claim on the pending item, which it first takes if there is none. After an outage the item stays
+// pending, so that the next session can continue with the same attempt.
+func (cmd *takeFlags) renewedClaim(ctx context.Context, c *client.Client, s *client.Session, con *cli.Console) (*itemClaim, error) {
+	q := cmd.queue(s)
+	for claims := 1; ; claims++ {
+		if cmd.pending == nil {
+			var err error
+			if cmd.pending, err = cmd.nextItem(ctx, q, s.Timeout, con); err != nil {
+				return nil, cmd.explainEmpty(ctx, c, err)
+			}
+		}
+		q.Adopt(cmd.pending)
+		claim := &itemClaim{item: cmd.pending, session: s}
+		err := claim.renew(context.WithoutCancel(ctx))
+		switch {
+		case errors.Is(err, client.NoAuth):
+			cmd.pending = nil
+			cmd.delay(context.WithoutCancel(ctx), claim.item, err)
+		case errors.Is(err, recipes.ErrTaken):
+			cmd.pending = nil
+			cmd.unstarted.add(claim.item)
+			if claims < maxExpiredClaims {
+				continue
+			}
+		}
+		return claim, err
+	}
+}
+
+// nextItem waits for an item that has an attempt left. An item can be out of attempts already, for example if it crashed the
+// host of its last worker.
+func (cmd *takeFlags) nextItem(ctx context.Context, q *recipes.Queue, ttl time.Duration, con *cli.Console) (*recipes.Item, error) {
+	for {
+		item, err := q.Take(ctx, ttl)
+		if err != nil {
+			return nil, err
+		}
+		cmd.unstarted.discount(item)
+		if !cmd.outOfAttempts(item.Attempt - 1) {
+			return item, nil
+		}
+		if err := cmd.moveToDeadLetter(ctx, item, item.Attempt-1, con); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// returnPending gives back the pending item, if there is one.
+func (cmd *takeFlags) returnPending(ctx context.Context, c *client.Client) {
+	if cmd.pending != nil {
+		cmd.unstarted.add(cmd.pending)
+		giveBack(ctx, c, cmd.pending)
+		cmd.pending = nil
+	}
 }
 
 // checkRenewable fails if the policy of the queue would allow a claim but not its renewal, because that claim would use up
@@ -298,7 +365,10 @@ func (cmd *takeFlags) settleItem(ctx context.Context, c *client.Client, item *re
 			err = fmt.Errorf("the command succeeded, but the removal of its item was not confirmed: %w", err)
 			return notRun(cli.WithAdvice(err, "the item may be delivered again"))
 		}
-	case interrupted, neverStarted(runErr): // Neither is the item's fault.
+	case neverStarted(runErr):
+		cmd.unstarted.add(item)
+		giveBack(ctx, c, item)
+	case interrupted: // This is not the item's fault either.
 		giveBack(ctx, c, item)
 	case cmd.outOfAttempts(item.Attempt):
 		if err := cmd.moveToDeadLetter(ctx, item, item.Attempt, con); err != nil {
