@@ -263,10 +263,29 @@ holt_claim_item() {
 	holt_name=$(field '.path | split("/") | last | @uri')
 	claim="$holt_path/$holt_name?fencing_token=$(field .fencing_token)"
 
-	# A late response has used up a part of the claim, or all of it. The subshell keeps the item in
-	# body. A worker without the write permission can never renew its claim.
-	[ $(($(date +%s) - holt_claimed_at)) -le $((claim_seconds / 10 + 1)) ] ||
-		(holt_allow no_auth request "${H-}/claims$claim" -X PUT)
+	# A late response has used up a part of the claim, or all of it.
+	holt_claim_is_within $((claim_seconds / 10 + 1)) && return 0
+	holt_claim_body=$body
+	holt_restore_claim || return 1
+	body=$holt_claim_body
+}
+
+# holt_claim_is_within SECONDS reports whether at most that much of the claim's time has passed.
+holt_claim_is_within() {
+	[ $(($(date +%s) - holt_claimed_at)) -le "$1" ]
+}
+
+# holt_restore_claim renews a late claim. It fails unless half of the claim's time is then left,
+# because a renewal can be late too, and a worker without the write permission cannot renew at all.
+holt_restore_claim() {
+	for _ in 1 2; do
+		holt_renewed_at=$(date +%s)
+		holt_allow no_auth request "${H-}/claims$claim" -X PUT || return 1
+		[ "$error" = no_auth ] || holt_claimed_at=$holt_renewed_at
+		holt_claim_is_within $((claim_seconds / 2)) && return 0
+	done
+	holt_allow no_node request "${H-}/claims$claim" -X DELETE || true # This returns the item.
+	holt_fail 'take: the command was not started, because its claim was lost or about to expire'
 }
 
 # holt_keep_claim renews the claim until it is lost or the script has exited.
@@ -686,13 +705,47 @@ holt_print_response() (
 		# Before 7.84, curl has no %header. Capture the headers through descriptor 3, while the
 		# body reaches this function's output through descriptor 4.
 		exec 4>&1
-		holt_headers=$("$holt_curl" -w "$holt_format" -D /dev/fd/3 "$@" 3>&1 >&4) || return $?
+		# curl obeys only the last -D, so the caller's file gets a copy.
+		holt_copy=$(holt_header_file "$@")
+		case $holt_copy in
+		'') set -- -D /dev/fd/3 "$@" ;;
+		- | /dev/stdout)
+			holt_copy=''
+			set -- "$@" --include -D /dev/fd/3
+			;;
+		*) set -- "$@" -D /dev/fd/3 ;;
+		esac
+		holt_headers=$("$holt_curl" -w "$holt_format" "$@" 3>&1 >&4) || return $?
+		[ -z "$holt_copy" ] || printf '%s\n' "$holt_headers" >"$holt_copy" || true
 		printf %s "$holt_headers" | tr -d '\r' | awk '
+			/^HTTP\// { split("", header) } # After a redirect, only the last response counts.
 			{ header[tolower($1)] = $2 }
 			END { printf "|%s|%s", header["etag:"], header["holt-zxid:"] }'
 		;;
 	*) "$holt_curl" -w "$holt_format|%header{etag}|%header{holt-zxid}" "$@" ;;
 	esac
+)
+
+# holt_header_file CURL_ARGUMENT... prints the file that the last -D names, if there is one.
+holt_header_file() (
+	file=''
+	set -- "$@" '' # Now even the last option has a value.
+	while [ $# -gt 1 ]; do
+		option=$1
+		shift
+		case $option in
+		-D | --dump*)
+			file=$1
+			shift
+			;;
+		-D*) file=${option#-D} ;;
+		-[0-6aBfgGiIjJklLnNOpqRsSvZ#]?*) set -- "-${option#-?}" "$@" ;; # -sD means -s -D.
+		-[AbdeFHouX] | --data* | --json | --form* | --*header | --url-query | --user*)
+			shift # The value may look like an option.
+			;;
+		esac
+	done
+	printf %s "$file"
 )
 
 # holt_lookup_failed reports whether the last exchange ended before curl had resolved a name.

@@ -544,3 +544,47 @@ func TestShellTakeRenewsALateClaimBeforeItRunsItsCommand(t *testing.T) {
 		t.Errorf("the command printed %q with a renewed claim = %t, want sweep after a renewal", got, renewed.Load())
 	}
 }
+
+// The script replaces date, so that each response about a claim seems to take 40 s of the claim's 60 s.
+func TestShellTakeStartsNoCommandWithoutEnoughOfItsClaim(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	for queue, acl := range map[string]string{"/late": "cdrwa", "/refused": "cdr"} {
+		s := newRecipeShell(t)
+		s.run(m.URL, `H=$HOLT_ENDPOINTS/v1
+			echo 0 >clock
+			date() { cat clock; }
+			curl() {
+				case $* in */claims/*) plus "$(date)" 40 >next && mv next clock ;; esac
+				for argument; do
+					shift
+					case $argument in *ttl=*) argument="$argument&acl=world:anyone:$permissions" ;; esac
+					set -- "$@" "$argument"
+				done
+				command curl "$@"
+			}
+			permissions=$2
+			put "$1" sweep && ! take "$1" echo >done 2>errors`, queue, acl)
+		if got, errs := s.read("done"), s.read("errors"); got != "" || !strings.Contains(errs, "was not started") {
+			t.Errorf("%s: the command printed %q and take %q, want the command not to start", queue, got, errs)
+		}
+	}
+}
+
+// Before curl 7.84, request needs the option -D itself.
+func TestShellRequestSharesTheHeadersWithItsCaller(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `holt_curl_version='curl 7.81.0' holt_retry_seconds=0
+			write() { request /znodes/a -X PUT --data-raw -Dvalue "$@" && [ -n "$etag" ]; }
+			write -D a && write -Db && write -sD c && write --dump-header d && write -D /dev/null &&
+				write -D - && printf %s "$body" >e && write && [ ! -e value ]`)
+		for _, file := range []string{"a", "b", "c", "d", "e"} {
+			if got := s.read(file); !strings.Contains(got, "Holt-Zxid: ") {
+				t.Errorf("the file %s contains %q, want the headers", file, got)
+			}
+		}
+	})
+}
