@@ -1121,7 +1121,7 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "a worker keeps a claim that it cannot renew",
 		pkg:     "cmd/holt/internal/runcmd",
-		old:     "cmd.delay(context.WithoutCancel(ctx), item, err)",
+		old:     "cmd.delay(context.WithoutCancel(ctx), claim.item, err)",
 		new:     "",
 		test:    "TestQueueWorkWithoutWritePermissionExitsAndLeavesNoItemRunning",
 		testPkg: "cmd/holt",
