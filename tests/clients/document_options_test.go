@@ -255,7 +255,7 @@ func TestDocumentCallsSendOnlyTheChosenOptions(t *testing.T) {
 func TestWarningsAreLoggedOnceForEachOf100Paths(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		call := startDocumentClient(t, language, m.URL)
 		for i := range 101 {
 			for j, body := range []string{"a: 1", "a/b: 1", "a/b: 1"} {

@@ -40,7 +40,7 @@ func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
 	members := bin.NewCluster(t, 3, nil).Start().Members
 	output("curl", "-sS", "--fail-with-body", "-T", file, members[0].URL+"/v1/documents/curl?values=typed&slashes=escape")
 	output(bin.Path, "apply", "/apply", file, "--values=typed", "--slashes=escape", "--endpoints", members[1].URL)
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		call := startDocumentClient(t, language, members[2].URL)
 		for _, path := range []string{"/curl", "/apply"} {
 			got := call(documentCall{Method: "read", Path: path, Slashes: "escape", Linearizable: true})
@@ -100,7 +100,7 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	seeds := tier.SeedRange(t, 10)
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		call := startDocumentClient(t, language, m.URL)
 		for _, seed := range seeds {
 			rng, path := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("/", language, seed)

@@ -72,6 +72,12 @@ var languages = []string{"go", "python", "asyncio", "typescript"}
 // implementations adds the command line to the languages.
 var implementations = append(slices.Clone(languages), "command")
 
+// omitLayers leaves out "asyncio" except in the long tier. It is for tests of the code that AsyncClient shares with the
+// blocking client, such as the handling of responses and documents.
+func omitLayers(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == "asyncio" && !harness.Long() })
+}
+
 // startDrivers starts a driver for each language.
 func startDrivers(t *testing.T, way access, members []*harness.Member, timeout, sessionTimeout time.Duration) (drivers []*driver) {
 	t.Helper()

@@ -23,7 +23,7 @@ func TestOnlyAMembersResponseCounts(t *testing.T) {
 	responses := slices.Concat(testutil.ForeignSuccesses, testutil.ForeignErrors)
 	var subtests sync.WaitGroup // They mostly sleep, so they count as one parallel test.
 	defer subtests.Wait()
-	for _, language := range implementations {
+	for _, language := range omitLayers(implementations) {
 		run := func(t *testing.T) {
 			for _, response := range responses {
 				rejectsForeignResponse(startDriver(t, language, []*harness.Member{m}, time.Second, shortSession), response)

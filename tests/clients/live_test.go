@@ -24,7 +24,7 @@ func TestNewLiveValueDoesNotDownloadTheOthers(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		c, large := m.Client(), strings.Repeat("x", 50_000)
 		d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
 		put(t, c, "/"+language, large)
@@ -50,7 +50,7 @@ func TestLiveValueOutlastsADenial(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		c, path := m.Client(), "/"+language
 		allow := func(perms string) {
 			_, err := c.SetACL(t.Context(), path, []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: perms}}, client.Any())
@@ -155,7 +155,7 @@ func TestLiveDocumentIsFetchedOnlyAfterAChangeOrAReset(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		c, path, large := m.Client(), "/"+language, strings.Repeat("x", 50_000)
 		release := func(n int) {
 			_, err := c.PutDocument(t.Context(), path, map[string]any{"a": n, "b": n, "lock": large}, client.DocumentOptions{})
@@ -209,7 +209,7 @@ func TestLiveDocumentReportsAnUnreadableKey(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		c, path := m.Client(), "/"+language
 		release := func(path, n string) {
 			_, err := c.PutDocument(t.Context(), path, fmt.Sprintf("{a: %s, b: %[1]s, secret: x}", n), client.DocumentOptions{})
@@ -238,7 +238,7 @@ func TestALiveDocumentRecoversOnceItsSubtreeIsWithinTheZnodeLimit(t *testing.T) 
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	forEachLanguage(t, func(t *testing.T, language string) {
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		c, path := m.Client(), "/"+language
 		_, err := c.PutDocument(t.Context(), path, "{a: 1, b: 1}", client.DocumentOptions{})
 		check(t, err)

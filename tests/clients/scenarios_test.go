@@ -15,7 +15,12 @@ import (
 
 // forEachLanguage runs a scenario for all clients in parallel.
 func forEachLanguage(t *testing.T, scenario func(t *testing.T, language string)) {
-	for _, language := range languages {
+	forLanguages(t, languages, scenario)
+}
+
+// forLanguages runs a scenario for the given clients in parallel.
+func forLanguages(t *testing.T, names []string, scenario func(t *testing.T, language string)) {
+	for _, language := range names {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			scenario(t, language)
