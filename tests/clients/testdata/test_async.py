@@ -19,6 +19,16 @@ import test_client
 from test_client import LONG_SESSION, Case, forward, lose
 
 REPLACED_BY_ASYNC_CLIENT = {"lock_async", "take_async", "wait_for_async"}
+PATIENCE = 30
+RACES = {
+    ("lose",): holt.LockLost,
+    ("lose", "clean up"): holt.LockLost,
+    ("lose", "cancel"): asyncio.CancelledError,
+    ("cancel", "lose"): asyncio.CancelledError,
+    ("lose", "clean up", "cancel later"): asyncio.CancelledError,
+    ("cancel", "clean up", "lose"): asyncio.CancelledError,
+}
+"""The steps that Losses.race applies, and the exception that must then end the task."""
 
 
 async def eventually(condition, observe=None):
@@ -101,7 +111,7 @@ class Calls(AsyncCase):
 
     async def test_calls_pass_on_every_argument(self):
         """Each call hands each of its arguments to the blocking call of the same name."""
-        with mock.patch.object(holt.AsyncClient, "_opening", lambda _, start, wrap: asyncio.to_thread(start)):
+        with mock.patch.object(holt.AsyncClient, "_opening", lambda _, start, wrap, **__: asyncio.to_thread(start)):
             for name in public_names(self.subject) - {"aclose", "close", "from_env", "transaction"}:
                 if name in ("sync", "lock", "elect", "enqueue"):  # These call a function that both clients share.
                     continue
@@ -166,13 +176,32 @@ class Calls(AsyncCase):
     async def test_a_coroutine_function_is_no_parser(self):
         self.assertRaisesRegex(TypeError, "async def", self.subject.live, self.path, forever)
 
-    async def test_a_blocking_hold_in_async_with_is_released(self):
-        self.client.enqueue(f"{self.path}-queue", "sweep")
-        for acquire in lambda: self.client.lock(self.path, timeout=0), lambda: self.client.take(f"{self.path}-queue"):
+    async def test_a_blocking_hold_in_async_with_or_await_is_given_up(self):
+        async def enter(hold):
+            async with hold:
+                pass
+
+        async def wait(hold):
+            await hold
+
+        queue, member = f"{self.path}-queue", f"{self.path}-registration"
+        self.client.enqueue(queue, "sweep")
+        for misuse in enter, wait:
+            for acquire in lambda: self.client.lock(self.path, timeout=0), lambda: self.client.take(queue, timeout=60):
+                with self.assertRaisesRegex(TypeError, "AsyncClient"):
+                    await misuse(acquire())
+                acquire().release()
             with self.assertRaisesRegex(TypeError, "AsyncClient"):
-                async with acquire():
-                    pass
-            acquire().release()
+                await misuse(self.client.register(member))
+            self.assertIsNone(self.client.exists(member))
+
+    async def test_a_call_that_is_used_twice_explains_the_mistake(self):
+        lock = self.subject.lock(self.path)
+        async with lock:
+            pass
+        with self.assertRaisesRegex(holt.BadArguments, "a call of its own"):
+            async with lock:
+                pass
 
 
 class Losses(AsyncCase):
@@ -242,15 +271,7 @@ class Losses(AsyncCase):
             "in gather": lambda work: asyncio.gather(work(), work()),
             "in a child that it stops": stop_child,
         }
-        outcomes = {
-            ("lose",): holt.LockLost,
-            ("lose", "clean up"): holt.LockLost,
-            ("lose", "cancel"): asyncio.CancelledError,
-            ("cancel", "lose"): asyncio.CancelledError,
-            ("lose", "clean up", "cancel later"): asyncio.CancelledError,
-            ("cancel", "clean up", "lose"): asyncio.CancelledError,
-        }
-        for (name, body), (steps, want), locks in itertools.product(bodies.items(), outcomes.items(), (1, 2)):
+        for (name, body), (steps, want), locks in itertools.product(bodies.items(), RACES.items(), (1, 2)):
             with self.subTest(work=name, steps=steps, locks=locks), self.assertLogs("holt"):
                 self.assertIs(await self.race(body, steps, locks), want)
 
@@ -294,6 +315,150 @@ class Losses(AsyncCase):
                 lose(lock)
                 with contextlib.suppress(asyncio.CancelledError):
                     await forever()
+
+    async def assert_loses(self, body):
+        """Runs `body` with a lock in a task, and checks that the task ends with LockLost."""
+
+        async def hold():
+            async with self.subject.lock(self.path, shared=True) as lock:
+                await body(lock)
+
+        task = asyncio.create_task(hold())
+        await asyncio.wait([task], timeout=PATIENCE)
+        self.assertTrue(task.done(), "the body is still running")
+        self.assertFalse(task.cancelled(), "the loss has escaped as a CancelledError")
+        self.assertIsInstance(task.exception(), holt.LockLost)
+
+    async def test_a_body_that_continues_is_cancelled_again(self):
+        async def ready():
+            if sys.version_info >= (3, 12):  # There, wait_for starts no task, so the event loop would never run.
+                await asyncio.sleep(0)
+
+        async def poll():
+            """Before Python 3.12, this wait_for swallows every cancellation of its task."""
+            began = time.monotonic()
+            while time.monotonic() - began < 2 * PATIENCE:
+                await asyncio.wait_for(ready(), PATIENCE)
+
+        async def swallow():
+            for _ in range(3):
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.sleep(PATIENCE)
+            await asyncio.sleep(PATIENCE)
+
+        async def in_group(work):
+            async with asyncio.TaskGroup() as group:
+                group.create_task(work)
+
+        places = {"directly": lambda work: work, "in a task": asyncio.create_task, "in gather": asyncio.gather}
+        if sys.version_info >= (3, 11):
+            places["in a TaskGroup"] = in_group
+        for (name, place), work in itertools.product(places.items(), (poll, swallow)):
+
+            async def body(lock, place=place, work=work):
+                asyncio.get_running_loop().call_later(0.01, lose, lock)
+                await place(work())
+
+            with self.subTest(work=work.__name__, place=name):
+                await self.assert_loses(body)
+
+    async def test_the_cleanup_after_a_loss_is_not_cancelled(self):
+        cleaned = []
+
+        async def clean_up():
+            await asyncio.wait_for(asyncio.sleep(0.03), PATIENCE)
+            cleaned.append(True)
+
+        async def in_finally():
+            try:
+                await forever()
+            finally:
+                await clean_up()
+
+        async def in_exit_stack():
+            async with contextlib.AsyncExitStack() as stack:
+                stack.push_async_callback(clean_up)
+                await forever()
+
+        async def after_another_error():
+            try:
+                try:
+                    await forever()
+                finally:
+                    raise OSError
+            except OSError:
+                await clean_up()
+
+        async def in_group():
+            async with asyncio.TaskGroup() as group:
+                group.create_task(in_finally())
+
+        async def in_generator():
+            async def items():
+                yield await in_finally()
+
+            async for _ in items():
+                pass
+
+        cleanups = {
+            "in finally": in_finally,
+            "in __aexit__": in_exit_stack,
+            "after another error": after_another_error,
+            "in a generator": in_generator,
+            "in a task": lambda: asyncio.create_task(in_finally()),
+            "in gather": lambda: asyncio.gather(in_finally()),
+            "in wait_for": lambda: asyncio.wait_for(in_finally(), PATIENCE),
+        }
+        if sys.version_info >= (3, 11):
+            cleanups["in a TaskGroup"] = in_group
+        for name, work in cleanups.items():
+
+            async def body(lock, work=work):
+                asyncio.get_running_loop().call_later(0.01, lose, lock)
+                await work()
+
+            with self.subTest(cleanup=name):
+                cleaned.clear()
+                await self.assert_loses(body)
+                self.assertTrue(cleaned)
+
+    async def test_a_lock_that_the_cleanup_takes_is_protected_too(self):
+        async def body(lock):
+            try:
+                lose(lock)
+                await forever()
+            finally:
+                async with self.subject.lock(f"{self.path}-cleanup") as second:
+                    lose(second)
+                    await forever()
+
+        await self.assert_loses(body)
+
+    async def test_an_unanswered_release_does_not_delay_a_loss(self):
+        url, _, _ = self.gate(lambda method, target: method == "DELETE")
+        cut_off = self.connect_async(url, timeout=LONG_SESSION)
+
+        async def register(lock):
+            async with cut_off.register(f"{self.path}-registration"):
+                lose(lock)
+                await forever()
+
+        with mock.patch("holt._async_threads.EXIT_WAIT", 2 * PATIENCE):
+            await self.assert_loses(register)
+            await self.assert_loses(lambda lock: asyncio.create_task(register(lock)))
+
+    @unittest.skipIf(sys.version_info < (3, 11), "Python 3.10 does not count cancellations")
+    async def test_a_stale_count_hides_neither_a_loss_nor_a_cancellation(self):
+        async def with_stale_count(work):
+            """Leaves the count raised, as a failed TaskGroup does before Python 3.13."""
+            asyncio.current_task().cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await forever()
+            await work()
+
+        for (steps, want), locks in itertools.product(RACES.items(), (1, 2)):
+            with self.subTest(steps=steps, locks=locks), self.assertLogs("holt"):
+                self.assertIs(await self.race(with_stale_count, steps, locks), want)
 
 
 class Cancellations(AsyncCase):
@@ -432,6 +597,49 @@ class Bursts(AsyncCase):
         opened.set()
         await client.put(self.path, "")
         self.assertEqual(self.client.get(f"{self.path}-gated").stat.version, 15)
+
+    async def test_stuck_writes_delay_no_watch_or_live_value(self):
+        url, held, opened = self.gate(lambda method, target: "gated" in target)
+        client = self.connect_async(url, timeout=LONG_SESSION)
+        writes = asyncio.gather(*(client.put(f"{self.path}-gated", "") for _ in range(16)), return_exceptions=True)
+        await eventually(lambda: len(held) >= 16)
+        calls = {"watch": (), "members": (), "leader": (), "live": (bytes,), "live_document": (dict,)}
+        for name, arguments in calls.items():
+            # The relay cannot pass on a stream, so it is enough that the call starts.
+            with mock.patch.object(holt.Client, name, side_effect=LookupError), self.assertRaises(LookupError):
+                await asyncio.wait_for(getattr(client, name)(self.path, *arguments), PATIENCE)
+        opened.set()
+        await writes
+
+    async def test_cancelled_locks_end_concurrently_with_one_request_each(self):
+        url, held, opened = self.gate(lambda method, target: method == "DELETE")
+        client = self.connect_async(url, timeout=LONG_SESSION)
+        entered = []
+
+        async def hold(n):
+            async with client.lock(f"{self.path}/{n}"):
+                entered.append(n)
+                await forever()
+
+        with mock.patch("holt._lock.ENTRY_WATCH_DELAY", LONG_SESSION):  # The relay cannot pass on a stream.
+            tasks = [asyncio.create_task(hold(n)) for n in range(12)]
+            await eventually(lambda: len(entered) == len(tasks))
+            for task in tasks:
+                task.cancel()
+            await eventually(lambda: len(held) >= len(tasks), lambda: held)
+        self.assertEqual(self.sessions(), [])
+        opened.set()
+        await asyncio.wait(tasks)
+
+    async def test_close_ends_the_sessions_concurrently(self):
+        url, held, opened = self.gate(lambda method, target: method == "DELETE")
+        client = self.connect_async(url, timeout=LONG_SESSION)
+        for _ in range(12):
+            await client.session()
+        closing = asyncio.create_task(client.close())
+        await eventually(lambda: len(set(held)) == 12, lambda: held)
+        opened.set()
+        await closing
 
     async def test_queued_calls_fail_together_in_an_outage(self):
         """Calls that have waited behind failing ones fail unsent, with the cause. One with a key stays unknown."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Literal, TypeVar, overload
 
 from ._async_handles import AsyncClosing, AsyncJob, AsyncLive, AsyncLock, AsyncRegistration, AsyncWatch, Handle, Opening
-from ._async_threads import Call, OnEnd, Threads
+from ._async_threads import Call, OnEnd, Threads, close_concurrently
 from ._async_znodes import AsyncZnodes, require_ordinary_function
 from ._client import Client
 from ._environment import connection_settings
@@ -46,6 +46,7 @@ class _SettlingClient(Client):
     def close(self) -> None:
         self._background.end(Closed("the client is closed"))
         self.threads.get().settle(CLOSE_WAIT)
+        close_concurrently([lease.close for lease in self._leases if not lease.closed])
         super().close()
         self.threads.get().close()
 
@@ -173,10 +174,15 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
         settings = connection_settings(endpoints, user, password, token, token_file, tls)
         return cls(**settings, shuffle=shuffle, timeout=timeout, session_timeout=session_timeout, name=name)
 
-    def _opening(self, start: Callable[[], _Blocking], wrap: Callable[[_Blocking], Handle]) -> Opening[Handle]:
+    def _opening(
+        self, start: Callable[[], _Blocking], wrap: Callable[[_Blocking], Handle], *, local: bool = False
+    ) -> Opening[Handle]:
+        """Opens an object that must be closed. `local` marks one that needs no quorum."""
+
         async def wait() -> Handle:
             threads = self._threads.get()
-            return wrap(await threads.run(threads.writes, lambda _: start(), discard=lambda opened: opened.close()))
+            pool = threads.reads if local else threads.writes
+            return wrap(await threads.run(pool, lambda _: start(), discard=lambda opened: opened.close()))
 
         return Opening(wait())
 
@@ -263,7 +269,7 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
 
     def leader(self, path: str) -> Opening[AsyncLive[Leader | None]]:
         """Follows the leader of an election."""
-        return self._opening(lambda: self._client.leader(path), AsyncLive)
+        return self._opening(lambda: self._client.leader(path), AsyncLive, local=True)
 
     def register(self, path: str, data: Data = b"", *, acl: str | Sequence[str] = ()) -> Opening[AsyncRegistration]:
         """Keeps an ephemeral znode at `path`, replacing one that an earlier process has left there."""
@@ -273,12 +279,12 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
 
     def members(self, path: str) -> Opening[AsyncLive[dict[str, bytes]]]:
         """Follows the names and data of a znode's children, such as registrations. The znode need not exist."""
-        return self._opening(lambda: self._client.members(path), AsyncLive)
+        return self._opening(lambda: self._client.members(path), AsyncLive, local=True)
 
     def live(self, path: str, parse: Callable[[bytes], T]) -> Opening[AsyncLive[T]]:
         """Follows the parsed data of a znode. `parse` is an ordinary function, which runs in another thread."""
         require_ordinary_function(parse, "parse")
-        return self._opening(lambda: self._client.live(path, parse), AsyncLive)
+        return self._opening(lambda: self._client.live(path, parse), AsyncLive, local=True)
 
     def live_document(
         self,
@@ -290,7 +296,9 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
     ) -> Opening[AsyncLive[T]]:
         """Follows a subtree like `live`. `parse` gets the `value` of each document, and never part of a transaction."""
         require_ordinary_function(parse, "parse")
-        return self._opening(lambda: self._client.live_document(path, parse, values=values, slashes=slashes), AsyncLive)
+        return self._opening(
+            lambda: self._client.live_document(path, parse, values=values, slashes=slashes), AsyncLive, local=True
+        )
 
     def watch(
         self, path: str, *, recursive: bool = False, initial: bool = False, since: int | None = None
@@ -299,6 +307,7 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
         return self._opening(
             lambda: self._client.watch(path, recursive=recursive, initial=initial, since=since),
             lambda opened: AsyncWatch(opened, self._threads),
+            local=True,
         )
 
     def _start_close(self) -> Call[object]:

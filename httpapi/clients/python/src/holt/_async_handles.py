@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import inspect
 import weakref
 from abc import ABC, abstractmethod
 from collections import deque
@@ -34,6 +35,11 @@ class Opening(Coroutine[Any, Any, Handle]):
         self._call = call
 
     def __await__(self) -> Generator[Any, None, Handle]:
+        if inspect.getcoroutinestate(self._call) != inspect.CORO_CREATED:
+            raise BadArguments(
+                "the result of this call has already been used; each `async with` or `await` needs a call of its own, "
+                "as in `async with client.lock(path)`"
+            )
         return self._call.__await__()
 
     def send(self, value: Any) -> Any:
@@ -46,7 +52,7 @@ class Opening(Coroutine[Any, Any, Handle]):
         self._call.close()
 
     async def __aenter__(self) -> Handle:
-        self._handle = await self._call
+        self._handle = await self
         await self._handle.__aenter__()
         return self._handle
 

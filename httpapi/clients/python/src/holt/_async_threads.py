@@ -9,9 +9,10 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Generic, TypeVar
 
+from ._async_interrupt import in_lost_body
 from ._errors import Cancelled, HoltError, OutcomeUnknown, Unavailable
 from ._lifetime import EXIT_WAIT, Lifetime, PerProcess, Stopwatch, await_at_exit, spawn
 
@@ -19,7 +20,7 @@ T = TypeVar("T")
 
 READ_THREADS = 16
 WRITE_THREADS = 16
-RELEASE_THREADS = 8
+RELEASE_THREADS = 32
 MAX_WAITS = 4096
 """The most waits, held locks and watches of one client. Each has a thread, since in a queue they could deadlock."""
 MAX_CALLS = 1_000_000
@@ -194,6 +195,23 @@ class Pool:
             self._emptied.wait_for(lambda: not self._threads, limit)
 
 
+def close_concurrently(closes: Iterable[Callable[[], object]]) -> None:
+    """Runs the functions, and waits for them. It skips them if no thread can be started, as at the program's exit."""
+    pool = Pool("closes", RELEASE_THREADS)
+    futures = []
+    with contextlib.suppress(RuntimeError):
+        for close in closes:
+            call = _plain_call(close)
+            pool.submit(call)
+            futures.append(call.future)
+    concurrent.futures.wait(futures)
+    pool.close(EXIT_WAIT)
+
+
+def _plain_call(function: Callable[[], object]) -> Call[object]:
+    return Call(lambda _: function())
+
+
 class Threads:
     """The pools of one client in one process. They are separate, so that no kind of call can hold up another."""
 
@@ -238,7 +256,7 @@ class Threads:
 
     def release(self, function: Callable[[], object]) -> Call[object]:
         """Starts a call that gives something up. Nothing cancels it."""
-        call = Call(lambda _: function())
+        call = _plain_call(function)
         self._releases.submit(call)
         self.count_unsettled(1)
         call.future.add_done_callback(lambda _: self.count_unsettled(-1))
@@ -289,7 +307,11 @@ async def await_release(release: Call[object], leaving: BaseException | None = N
     if leaving is None:
         await release.wait()
         release.future.result()
+    elif isinstance(leaving, GeneratorExit):
+        return  # A coroutine that is being destroyed cannot wait.
+    elif in_lost_body():
+        return  # The enclosing blocks, such as a TaskGroup, must stop their work before a successor starts.
     elif isinstance(leaving, Exception):
         await release.wait()
-    elif not isinstance(leaving, GeneratorExit):  # A coroutine that is being destroyed cannot wait.
+    else:
         await release.wait(EXIT_WAIT)  # An outage must not delay a cancellation for long.

@@ -149,17 +149,25 @@ class Closing(ABC):
 
 
 class BlockingHold(ABC):
-    """A lock or a job of the blocking client. It is already held when `async with` rejects it, so it is released."""
+    """A lock, a job or a registration of the blocking client.
+
+    It is already held when `await` or `async with` rejects it, so it is given up.
+    """
 
     @abstractmethod
-    def release(self) -> None: ...
+    def _give_up(self) -> None: ...
 
     if not TYPE_CHECKING:  # A type checker must still report the mistake.
 
-        async def __aenter__(self):
+        def __await__(self):
             with contextlib.suppress(HoltError):
-                self.release()
-            raise TypeError("holt.Client blocks the event loop and does not support `async with`; use holt.AsyncClient")
+                self._give_up()
+            raise TypeError(
+                "holt.Client blocks the event loop and does not support `await` or `async with`; use holt.AsyncClient"
+            )
+
+        async def __aenter__(self):
+            await self
 
         async def __aexit__(self, *exception):
             """`async with` looks for this method before it calls the other."""

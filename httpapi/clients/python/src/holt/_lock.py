@@ -187,6 +187,9 @@ class Lock(BlockingHold):
         self._released = True
         wind_down(self._release)
 
+    def _give_up(self) -> None:
+        self.release()
+
     def _release(self) -> None:
         removed = False
         try:
@@ -214,6 +217,8 @@ class Lock(BlockingHold):
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:
+        if kind is asyncio.CancelledError and self._owns_lease:
+            self._lease.close()  # This also removes the queue entry, and a program that is stopping has little time.
         with contextlib.suppress(HoltError) if kind else contextlib.nullcontext():  # Do not hide the block's exception.
             self.release()
 

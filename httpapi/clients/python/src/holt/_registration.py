@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 
 from ._errors import BadVersion, Closed, HoltError, NoAuth, NodeExists, NoNode
-from ._lifetime import MAX_BACKOFF, Closing, Lifetime, Stopwatch, log, spawn
+from ._lifetime import MAX_BACKOFF, BlockingHold, Closing, Lifetime, Stopwatch, log, spawn
 from ._lock import DENIED_PAUSE
 from ._session import Session
 from ._watch import follow
@@ -16,7 +16,7 @@ UNWATCHED_INTERVAL = 5.0
 """How often a registration that cannot watch its znode tries to create it."""
 
 
-class Registration(Closing):
+class Registration(Closing, BlockingHold):
     """An ephemeral znode that is created again whenever it disappears, until the registration is closed."""
 
     def __init__(
@@ -102,3 +102,6 @@ class Registration(Closing):
         """Removes the znode."""
         self._lifetime.end(Closed("the registration is closed"))
         self._close_sessions()
+
+    def _give_up(self) -> None:
+        self.close()

@@ -1,0 +1,92 @@
+"""Finds out what a suspended task is doing about its cancellation.
+
+asyncio has no interface for this, so the code reads private attributes and asks the garbage collector what a coroutine
+refers to. The tests of losses run with several versions of Python for that reason.
+"""
+
+import asyncio
+import gc
+import inspect
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+_WRAPPERS = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
+
+
+def _awaited(awaitable: Any) -> Iterator[Any]:
+    """Yields an awaitable and all the coroutines, generators and futures that its cancellation would reach."""
+    yield awaitable
+    if hasattr(awaitable, "get_coro"):
+        inner = [awaitable.get_coro(), getattr(awaitable, "_fut_waiter", None)]
+    elif asyncio.isfuture(awaitable):
+        inner = [child for child in getattr(awaitable, "_children", ()) if not child.done()]  # Those of a gather.
+    elif type(awaitable).__name__ in _WRAPPERS:
+        inner = gc.get_referents(awaitable)
+    else:
+        inner = [getattr(awaitable, name, None) for name in ("cr_await", "gi_yieldfrom", "ag_await")]
+    for each in inner:
+        if each is not None:
+            yield from _awaited(each)
+
+
+def _is_cleaning_up(coroutine: Any, ignored: BaseException | None) -> bool:
+    """Reports whether a suspended coroutine is handling a CancelledError, or an exception that has replaced one."""
+    referents = gc.get_referents(coroutine)
+    errors = list(referents)  # A TaskGroup keeps a cancellation in a variable while its tasks end.
+    for referent in referents[-2:]:  # The handled exception comes last, or on Python 3.10 before its traceback.
+        error = referent
+        while isinstance(error, BaseException) and error is not ignored:
+            errors.append(error)
+            error = error.__context__
+    return any(isinstance(error, asyncio.CancelledError) and error is not ignored for error in errors)
+
+
+def is_stopping(task: "asyncio.Task[Any]", ignored: BaseException | None) -> bool:
+    """Reports whether a task is about to get a CancelledError, or is cleaning up after one other than `ignored`."""
+    for each in _awaited(task):
+        if asyncio.isfuture(each):
+            if each.cancelled() or getattr(each, "_must_cancel", False):
+                return True
+        elif _is_cleaning_up(each, ignored):
+            return True
+    return False
+
+
+def is_being_cancelled(future: Any) -> bool:
+    """Reports whether a cancellation is on its way to a task, through the futures for which it waits."""
+    while future is not None:
+        requested = getattr(future, "_must_cancel", False) or getattr(future, "_cancel_requested", False)
+        if requested or future.cancelled():
+            return True
+        future = getattr(future, "_fut_waiter", None)
+    return False
+
+
+def _variables(task: "asyncio.Task[Any]", function: Any, name: str) -> list[Any]:
+    """Returns a variable of each call of `function` in which the task is suspended."""
+    calls = (each for each in _awaited(task) if getattr(each, "cr_code", None) is function.__code__)
+    return [inspect.getcoroutinelocals(call).get(name) for call in calls]
+
+
+def cancel_unstarted_waits(task: "asyncio.Task[Any]", message: object = None) -> None:
+    """Cancels what the task has just passed to asyncio.wait_for.
+
+    Before Python 3.12, that function prefers a result to a cancellation. If its argument ends in its first step, as a
+    read from a full queue does, it swallows every cancellation of the task alone.
+    """
+    for inner in _variables(task, asyncio.wait_for, "fut"):
+        coroutine = inner.get_coro() if isinstance(inner, asyncio.Task) else None
+        if inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+            inner.cancel(message)
+
+
+def cancel_workers_again(task: "asyncio.Task[Any]") -> None:
+    """Cancels the tasks that continue although a TaskGroup of this task has cancelled them. A group does that once."""
+    if sys.version_info >= (3, 11):
+        for group in _variables(task, asyncio.TaskGroup.__aexit__, "self"):
+            for worker in getattr(group, "_tasks", None) or ():
+                cancel_workers_again(worker)
+                if worker.cancelling() and not is_stopping(worker, None):
+                    worker.cancel()
+                    cancel_unstarted_waits(worker)
