@@ -82,12 +82,31 @@ func TestDataWatcherReportsWhatWouldHarmTheNextStart(t *testing.T) {
 	}
 }
 
+func TestDataWatcherReportsAJournalThatWasOverwrittenInPlace(t *testing.T) {
+	f, err := open(t, FolderConfig{Dir: t.TempDir(), Name: "a", Members: threeMembers()})
+	noError(t, err)
+	defer f.Close()
+	path := filepath.Join(f.Dir, guard.JournalFile)
+	earlier, err := os.ReadFile(path)
+	noError(t, err)
+	noError(t, f.Logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogNoop}))
+	noError(t, f.checkFiles())
+	current, err := os.ReadFile(path)
+	noError(t, err)
+	for _, contents := range [][]byte{earlier, current} { // The report outlasts its evidence.
+		noError(t, os.WriteFile(path, contents, 0o600))
+		if err := f.checkFiles(); err == nil || !strings.Contains(err.Error(), "has been overwritten") {
+			t.Fatalf("checkFiles() = %v, want an error about the overwritten journal", err)
+		}
+	}
+}
+
 func TestACopyThatOutlivesItsSnapshotIsNamed(t *testing.T) {
 	cfg := FolderConfig{Dir: t.TempDir(), Name: "a", Members: threeMembers()}
 	f, err := open(t, cfg)
 	noError(t, err)
 	original := storeSnapshot(t, f, 1)
-	copied := original + ".bak"
+	copied := original[:len(original)-len(".bak")] + ".bak" // The length of a name proves nothing.
 	noError(t, os.CopyFS(copied, os.DirFS(original)))
 	storeSnapshot(t, f, 2)
 	noError(t, f.DropOlder())

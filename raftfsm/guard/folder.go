@@ -48,6 +48,7 @@ type Store struct {
 
 	journalFile  *os.File // the handle that Log owns
 	journalBytes int64    // its size, which is fixed
+	overwritten  bool     // CheckFiles has found the journal overwritten
 
 	hasChecksums atomic.Bool // see HasChecksums
 	upgraded     atomic.Bool // Identity.upgraded, for concurrent readers

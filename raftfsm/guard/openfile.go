@@ -12,7 +12,7 @@ import (
 
 // CheckFiles returns an error if the next start would not find the log and the identity that the store uses. Writes to a
 // file that has been deleted or replaced still succeed, so nothing else reveals it. A file that cannot be examined, as when
-// the process has run out of descriptors, is no error.
+// the process has run out of descriptors, is no error. Calls must not overlap.
 func (s *Store) CheckFiles() error {
 	if err := s.db.checkFile(); err != nil {
 		return err
@@ -22,6 +22,10 @@ func (s *Store) CheckFiles() error {
 	}
 	if info, err := s.journalFile.Stat(); err == nil && info.Size() < s.journalBytes {
 		return fmt.Errorf("%s has been truncated", s.journalFile.Name())
+	}
+	// Later writes repair the journal, but not raft.db, which has probably been overwritten with it.
+	if s.overwritten = s.overwritten || s.Log.Overwritten(); s.overwritten {
+		return fmt.Errorf("%s has been overwritten", s.journalFile.Name())
 	}
 	path := filename.Join(s.dir, IdentityFile)
 	switch id, err := readIdentity(path); {

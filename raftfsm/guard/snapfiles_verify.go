@@ -109,6 +109,16 @@ func (s *Store) Snapshots(retain int, logger hclog.Logger) (*SnapFiles, error) {
 
 var errSnapshotName = errors.New("the name of the snapshot does not match its metadata")
 
+// isAnotherName reports whether name differs from original by more than one damaged byte.
+func isAnotherName(name, original string) bool {
+	for i := range min(len(name), len(original)) {
+		if name[i] != original[i] {
+			return name[i+1:] != original[i+1:]
+		}
+	}
+	return name != original
+}
+
 // readMeta returns the verified metadata of a snapshot.
 func (s *SnapFiles) readMeta(id string) (*snapshotMeta, error) {
 	path := filename.Join(s.dir, id, SnapshotMetaFile)
@@ -123,8 +133,7 @@ func (s *SnapFiles) readMeta(id string) (*snapshotMeta, error) {
 	if err := decoder.Decode(meta); err != nil {
 		return nil, refuse(ReasonDamaged, path, err, "the file is damaged")
 	}
-	if len(meta.ID) != len(id) && strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
-		// Damage changes the characters of a name, but not their number.
+	if isAnotherName(id, meta.ID) && strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
 		return nil, refuse(ReasonCopy, filename.Dir(path), errSnapshotName, "the directory is a copy of snapshot %s, which no longer exists", meta.ID)
 	}
 	if meta.ID != id || !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {

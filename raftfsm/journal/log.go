@@ -66,6 +66,8 @@ type Log struct {
 	worker      workerState
 	failed      error // the fatal error, or ErrClosed
 
+	reread uint64 // the start of the record at which Overwritten continues
+
 	wake, stop, ended chan struct{}
 	closing           sync.Once
 }

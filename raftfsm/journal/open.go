@@ -177,6 +177,7 @@ func (l *Log) start(m marks, end position) error {
 	}
 	l.tail, l.durable, l.filled = end, end, m.filled
 	l.marked, l.markedAt, l.worker.seen = m, time.Now(), end.at
+	l.reread = end.at
 	return l.loadBounds()
 }
 
