@@ -2,19 +2,18 @@ package linediff
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 	"sort"
 )
 
 const (
-	// One search considers at most searchBudget edits divided by the number of lines, within these bounds. The time of all
-	// searches is proportional to the product of the two numbers.
-	searchBudget = 1 << 25
-	minEdits     = 8
-	maxEdits     = 2048
-	// longAnchor is the number of lines of an anchor in a text whose single lines are not unique.
-	longAnchor = 32
-	// longAnchorShare is the fraction of those runs that is considered, which saves memory. Their hashes select them.
+	// Texts are compared exactly if the product of their numbers of lines is at most exactBudget, which is about 90,000 lines
+	// each. Longer ones are cut into pieces that share this budget, but each line may be compared with minReach others.
+	exactBudget = 1 << 33
+	minReach    = 256
+	// longAnchorShare is the fraction of the anchors of several lines that is considered, which saves memory. Their hashes
+	// select them.
 	longAnchorShare = 16
 )
 
@@ -38,7 +37,7 @@ func commonLines(a, b []string) []pair {
 	x, y := numbered(a), numbered(b)
 	sharedX, positionsX := shared(x, y, len(numbers))
 	sharedY, positionsY := shared(y, x, len(numbers))
-	common := match(sharedX, sharedY)
+	common := match(sharedX, sharedY, len(numbers))
 	for i, p := range common {
 		common[i] = pair{int(positionsX[p.a]), int(positionsY[p.b])}
 	}
@@ -62,31 +61,34 @@ func shared(text, other []int32, highest int) (lines, positions []int32) {
 	return lines, positions
 }
 
-// match returns a long common subsequence. A limited search loses its way at a large block that was moved or deleted, whereas
-// anchors mislead if they have moved themselves, so it tries both.
-func match(a, b []int32) []pair {
-	s := searcher{a: a, b: b, edits: min(max(searchBudget/(len(a)+len(b)+1), minEdits), maxEdits)}
+// match returns a long common subsequence, which is a longest one within exactBudget. Beyond that, even cuts miss a large
+// block that was moved or deleted, whereas anchors mislead if they have moved themselves, so it tries both.
+func match(a, b []int32, highest int) []pair {
+	m := matcher{a: a, b: b, reach: max(exactBudget/int64(len(a)+len(b)+1), minReach), masks: make([]uint64, highest+1)}
 	end := pair{len(a), len(b)}
-	best := s.appendMatches(make([]pair, 0, min(len(a), len(b))+1), pair{}, end)
-	if len(a)+len(b)-2*len(best) <= s.edits { // One search has sufficed, so the result is optimal.
-		return best
+	even := m.appendMatches(nil, pair{}, end)
+	if m.isAffordable(a, b) || len(even) == min(len(a), len(b)) {
+		return even
 	}
-	for _, width := range []int{1, longAnchor} {
-		anchors := findAnchors(a, b, width)
-		if len(anchors) == 0 {
-			continue
-		}
-		common := make([]pair, 0, cap(best))
-		var from pair
-		for _, anchor := range anchors {
-			common = append(s.appendMatches(common, from, anchor), anchor)
-			from = pair{anchor.a + 1, anchor.b + 1}
-		}
-		if common = s.appendMatches(common, from, end); len(common) > len(best) {
-			best = common
+	var anchors []pair
+	for _, width := range []int{1, 4, 8, 16, 32} { // A short run may not be unique, and a long one may not be unchanged.
+		if found := findAnchors(a, b, width); len(found) > len(anchors) {
+			anchors = found
 		}
 	}
-	return best
+	if len(anchors) == 0 {
+		return even
+	}
+	anchored := make([]pair, 0, len(even))
+	var from pair
+	for _, to := range append(anchors, end) {
+		anchored = m.appendMatches(anchored, from, to)
+		from = to
+	}
+	if len(anchored) > len(even) {
+		return anchored
+	}
+	return even
 }
 
 // findAnchors returns the beginnings of the runs of width lines that occur exactly once in each text. It keeps as many as
@@ -151,26 +153,37 @@ func longestIncreasing(pairs []pair) []pair {
 	return longest
 }
 
-// searcher runs Myers' algorithm with a limit on the edits.
-type searcher struct {
+// matcher runs Hirschberg's algorithm, whose time does not depend on the number of changes.
+type matcher struct {
 	a, b  []int32
-	edits int
-	// furthest holds a row for each number of edits d, which begins at d(d+1)/2. Its element i is the number of lines of a
-	// that a path with i deletions and d-i insertions can cover, or unreachable.
-	furthest []int
+	reach int64    // the comparisons that one line may cost
+	masks []uint64 // for each line, its positions in a block of commonLengths; otherwise 0
 }
 
-const unreachable = -1
+func (m *matcher) isAffordable(a, b []int32) bool {
+	return int64(len(a))*int64(len(b)) <= m.reach*int64(len(a)+len(b))
+}
 
 // appendMatches appends the common lines between two positions.
-func (s *searcher) appendMatches(common []pair, from, to pair) []pair {
+func (m *matcher) appendMatches(common []pair, from, to pair) []pair {
+	for from.a < to.a && from.b < to.b && m.a[from.a] == m.b[from.b] {
+		common = append(common, from)
+		from = pair{from.a + 1, from.b + 1}
+	}
 	suffix := 0
-	for from.a < to.a && from.b < to.b && s.a[to.a-1] == s.b[to.b-1] {
+	for from.a < to.a && from.b < to.b && m.a[to.a-1] == m.b[to.b-1] {
 		to = pair{to.a - 1, to.b - 1}
 		suffix++
 	}
-	for from.a < to.a && from.b < to.b {
-		common, from = s.advance(common, from, to)
+	switch a, b := m.a[from.a:to.a], m.b[from.b:to.b]; {
+	case len(a) == 1:
+		if i := slices.Index(b, a[0]); i >= 0 {
+			common = append(common, pair{from.a, from.b + i})
+		}
+	case len(a) > 1 && len(b) > 0:
+		middle := pair{from.a + len(a)/2, from.b + m.cut(a, b)}
+		common = m.appendMatches(common, from, middle)
+		common = m.appendMatches(common, middle, to)
 	}
 	for i := range suffix {
 		common = append(common, pair{to.a + i, to.b + i})
@@ -178,57 +191,47 @@ func (s *searcher) appendMatches(common []pair, from, to pair) []pair {
 	return common
 }
 
-// advance appends the common lines on the path that gets furthest within the limit, and returns the end of that path.
-func (s *searcher) advance(common []pair, from, to pair) ([]pair, pair) {
-	a, b := s.a[from.a:to.a], s.b[from.b:to.b]
-	s.furthest = s.furthest[:0]
-	var end pair
-	var edits, deletions int // of the path to end
-	for d := 0; d <= s.edits && end != (pair{len(a), len(b)}); d++ {
-		for i := range d + 1 {
-			x, _ := s.lastEdit(d, i, len(a), len(b))
-			if x != unreachable {
-				y := x + d - 2*i
-				for x < len(a) && y < len(b) && a[x] == b[y] {
-					x++
-					y++
-				}
-				if x+y > end.a+end.b {
-					end = pair{x, y}
-					edits = d
-					deletions = i
-				}
-			}
-			s.furthest = append(s.furthest, x)
+// cut returns the position in b that corresponds to the middle of a. If the texts are too long, it guesses.
+func (m *matcher) cut(a, b []int32) int {
+	if !m.isAffordable(a, b) {
+		return len(b) / 2
+	}
+	before := m.commonLengths(a[:len(a)/2], b)
+	after := m.commonLengths(reversed(a[len(a)/2:]), reversed(b))
+	best := 0
+	for i := range before {
+		if before[i]+after[len(b)-i] > before[best]+after[len(b)-best] {
+			best = i
 		}
 	}
-	first := len(common)
-	for d, i := edits, deletions; d >= 0; d-- {
-		start, deleted := s.lastEdit(d, i, len(a), len(b))
-		for x := s.furthest[d*(d+1)/2+i] - 1; x >= start; x-- {
-			common = append(common, pair{from.a + x, from.b + x + d - 2*i})
-		}
-		if deleted {
-			i--
-		}
-	}
-	slices.Reverse(common[first:])
-	return common, pair{from.a + end.a, from.b + end.b}
+	return best
 }
 
-// lastEdit returns the position in a after the last edit of the best path with d edits, of which i are deletions, and whether
-// that edit is a deletion. The texts have the given numbers of lines.
-func (s *searcher) lastEdit(d, i, aLines, bLines int) (x int, deleted bool) {
-	if d == 0 {
-		return 0, false
+func reversed(lines []int32) []int32 {
+	lines = slices.Clone(lines)
+	slices.Reverse(lines)
+	return lines
+}
+
+// commonLengths returns, for each i, the length of a longest common subsequence of a and b[:i]. It computes 64 columns of the
+// usual table at once, as a word in which a bit is 0 where the length grows.
+func (m *matcher) commonLengths(a, b []int32) []int32 {
+	lengths := make([]int32, 1, len(b)+1)
+	carries := make([]uint64, len(a))
+	for block := range slices.Chunk(b, 64) {
+		for i, line := range block {
+			m.masks[line] |= 1 << i
+		}
+		row := uint64(math.MaxUint64)
+		for i, line := range a {
+			var sum uint64
+			sum, carries[i] = bits.Add64(row, row&m.masks[line], carries[i])
+			row = sum | row&^m.masks[line]
+		}
+		for i, line := range block {
+			m.masks[line] = 0
+			lengths = append(lengths, lengths[len(lengths)-1]+int32(^row>>i&1))
+		}
 	}
-	row := s.furthest[d*(d-1)/2:]
-	x = unreachable
-	if i < d && row[i] != unreachable && row[i]+d-2*i <= bLines {
-		x = row[i]
-	}
-	if i > 0 && row[i-1] != unreachable && row[i-1] < aLines && row[i-1] >= x {
-		return row[i-1] + 1, true
-	}
-	return x, false
+	return lengths
 }

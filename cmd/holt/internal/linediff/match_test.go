@@ -33,9 +33,9 @@ func countCommon(t *testing.T, a, b []string) int {
 
 func TestCommonLinesOfSmallTextsAreOptimal(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 2000 {
-		a, b := randomLines(r, r.IntN(14), 4), randomLines(r, r.IntN(14), 5)
-		var longest [15][15]int
+	for range 200 {
+		a, b := randomLines(r, r.IntN(150), 4), randomLines(r, r.IntN(150), 5)
+		var longest [150][150]int
 		for i := range a {
 			for j := range b {
 				longest[i+1][j+1] = max(longest[i][j+1], longest[i+1][j])
@@ -71,6 +71,32 @@ func TestUnchangedLinesAreFoundAmongManyChanges(t *testing.T) {
 			if got := countCommon(t, a, tt.b); got < tt.unchanged-tt.unchanged/500 {
 				t.Errorf("with %d different lines and %s, %d lines are common, want %d", different, name, got, tt.unchanged)
 			}
+		}
+	}
+}
+
+// No line is unique, and the unchanged runs are short. The longer list is too long for an exact comparison.
+func TestUnchangedLinesAreFoundAmongSimilarRecords(t *testing.T) {
+	tier.Slow(t)
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, tt := range []struct{ records, editEvery int }{{5000, 2}, {40_000, 5}} {
+		var a, b []string
+		unchanged := 0
+		for i := range tt.records {
+			record := []string{"- host:", fmt.Sprint("zone: ", i%7), fmt.Sprint("weight: ", r.IntN(5)), fmt.Sprint("rack: ", r.IntN(20))}
+			a = append(a, record...)
+			if i >= 100 && i < tt.records/5 {
+				continue
+			}
+			unchanged += len(record)
+			if i%tt.editEvery == 0 {
+				record[2] = fmt.Sprint("weight: ", r.IntN(5))
+				unchanged--
+			}
+			b = append(b, record...)
+		}
+		if got := countCommon(t, a, b); got < unchanged {
+			t.Errorf("of %d records, %d lines are common, want at least %d", tt.records, got, unchanged)
 		}
 	}
 }
