@@ -39,6 +39,14 @@ func EscapeControls(w io.Writer) io.Writer {
 	return w
 }
 
+// EscapeSaved is like EscapeControls for the writer that Save provides for a file, which may be a terminal such as /dev/tty.
+func (con *Console) EscapeSaved(file string, w io.Writer) io.Writer {
+	if con.SavesToTerminal(file) {
+		return &controlEscaper{to: w}
+	}
+	return w
+}
+
 // controlEscaper replaces the C1 and bidirectional controls with escapes, and passes all other bytes on.
 type controlEscaper struct {
 	to      io.Writer

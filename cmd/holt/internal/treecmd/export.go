@@ -188,6 +188,9 @@ func (cmd *Export) exportBackup(ctx context.Context, con *cli.Console, query cli
 // reader would otherwise take the lines for a whole export. An empty output needs no mark, because imports reject it.
 func (cmd *Export) save(con *cli.Console, done *exportReport, write func(io.Writer) error) error {
 	return con.Save("export", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error {
+		if !cmd.PrintsExactly() {
+			w = con.EscapeSaved(cmd.Output, w)
+		}
 		err := write(w)
 		if err != nil && done.Bytes > 0 {
 			_, _ = fmt.Fprintln(w, codec.IncompleteExportLine) // If this fails too, the reader is gone.
