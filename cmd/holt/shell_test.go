@@ -94,11 +94,11 @@ func TestTheShellWarnsWhenItRemovesQuotesFromJSON(t *testing.T) {
 func TestTheShellRefusesAWrongFile(t *testing.T) {
 	tier.Slow(t)
 	for in, want := range map[string]string{
-		strings.Repeat("x\n", 21):             "limit of 20 consecutive lines",
-		strings.Repeat("x", 2000):             "limit of 1024 bytes",
-		"get" + strings.Repeat(" x", 10_000):  "limit of 10000 words",
-		"get " + strings.Repeat("''", 1<<20):  "limit of 1048576 words, quotes",
-		"get " + strings.Repeat("$(", 64<<10): "limit of 65536 bytes",
+		strings.Repeat("x\n", 21):              "limit of 20 consecutive lines",
+		strings.Repeat("x", 2000):              "limit of 1024 bytes",
+		"get" + strings.Repeat(" x", 10_000):   "limit of 10000 words",
+		"get " + strings.Repeat("''", 1<<20):   "limit of 1048576 words, quotes",
+		"get $(" + strings.Repeat("a;", 1<<20): "limit of 1048576 words, quotes",
 	} {
 		if exit, _, err := holt(t.Context(), in, "shell"); exit != cli.ExitUsage || !strings.Contains(err, want) {
 			t.Errorf("%.20q: exit status %d, stderr %.200q; want a usage error with %q", in, exit, err, want)

@@ -92,11 +92,10 @@ func (b *Builder) parseYAML(contents []byte) (*yaml.Node, error) {
 }
 
 func (b *Builder) addDocument(root znode.Path, contents []byte) error {
-	parse := b.parseYAML
 	if b.options.Properties {
-		parse = b.parseProperties
+		return b.addProperties(root, contents)
 	}
-	top, err := parse(contents)
+	top, err := b.parseYAML(contents)
 	switch {
 	case errors.Is(err, yamlfile.ErrTooManyValues):
 		return adviseOnFormat(&LimitError{b.options.MaxValues, "values"}, contents)

@@ -3,6 +3,7 @@ package document
 import (
 	"iter"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -23,15 +24,42 @@ var (
 	foreignEntry = regexp.MustCompile(`^(export\s+\w+=|[A-Z][A-Z\d_]*=["']|\[[^=]+\]\s*$)`)
 )
 
-// Limits of a properties file. They keep a wrong file from the library, which is slow and needs much memory.
-const (
-	maxEntryBytes   = znode.MaxPathBytes + znode.MaxDataBytes
-	maxRepeatedKeys = 100_000
-)
+// maxEntryBytes keeps a wrong file from the library, which needs much memory for a long entry.
+const maxEntryBytes = znode.MaxPathBytes + znode.MaxDataBytes
 
-// parseProperties converts a Java properties file in UTF-8, UTF-16 or Latin-1 to a mapping. It gives the library one
+// property is a key with its last value and its first line.
+type property struct {
+	name, data string
+	line       int
+}
+
+// addProperties adds the keys of a properties file one at a time, because a mapping of them all would need far more memory.
+func (b *Builder) addProperties(root znode.Path, contents []byte) error {
+	all, err := b.parseProperties(contents)
+	if err != nil {
+		return err
+	}
+	b.IsCollection = true
+	b.Znodes = slices.Grow(b.Znodes, len(all))
+	top := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
+	if err := b.addValue(root, top, top, false); err != nil {
+		return err
+	}
+	for _, p := range all {
+		top.Content = []*yaml.Node{
+			{Kind: yaml.ScalarNode, Value: p.name, Line: p.line},
+			{Kind: yaml.ScalarNode, Tag: "!!str", Value: p.data, Line: p.line},
+		}
+		if err := b.addMapping(root, top); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// parseProperties reads a Java properties file in UTF-8, UTF-16 or Latin-1. It gives the library one
 // entry at a time, because the library reports neither lines nor repeated keys.
-func (b *Builder) parseProperties(contents []byte) (*yaml.Node, error) {
+func (b *Builder) parseProperties(contents []byte) ([]property, error) {
 	text := textfile.Decode(contents)
 	if !utf8.ValidString(text) {
 		var decoded strings.Builder
@@ -42,37 +70,33 @@ func (b *Builder) parseProperties(contents []byte) (*yaml.Node, error) {
 	}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.Trim(text, "\ufeff\x1a"))
 	hasDocuments := springSeparator.MatchString(text)
-	mapping := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
-	values := make(map[string]*yaml.Node)
-	repeated := 0
+	var all []property
+	positions := make(map[string]int) // in all
 	for line, entry := range propertyEntries(text) {
-		value := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: line}
+		value := &yaml.Node{Line: line}
 		if len(entry)-len(`u0000`)*strings.Count(entry, `\`) > maxEntryBytes { // A backslash begins an escape of at most 6 bytes.
 			return nil, yamlfile.ErrorAt(value, "the entry is longer than the limit of %d bytes", maxEntryBytes)
 		}
 		name, data, ok := parseProperty(entry)
-		switch {
+		switch i, repeated := positions[name]; {
 		case !ok:
 			return nil, yamlfile.ErrorAt(value, `the key is missing, or \u is not followed by four hexadecimal digits; write a backslash as \\`)
 		case hasDocuments && strings.HasPrefix(name, "spring.config.activate."):
 			return nil, yamlfile.ErrorAt(value, "the file has several documents, separated by #---; %s", yamlfile.SplitDocuments)
-		case values[name] != nil && repeated == maxRepeatedKeys:
-			return nil, yamlfile.ErrorAt(value, "the file repeats keys more than the limit of %d times", maxRepeatedKeys)
-		case values[name] != nil:
-			repeated++
-			b.warn(line, "the key %.200q is already defined on line %d; the last value is used", name, values[name].Line)
-		case len(values) == b.options.MaxValues:
-			return nil, yamlfile.ErrTooManyValues
+		case repeated:
+			b.warn(line, "the key %.200q is already defined on line %d; the last value is used", name, all[i].line)
+			all[i].data = data
+		case len(all)+1 == b.options.MaxValues: // The mapping is a value too.
+			return nil, adviseOnFormat(&LimitError{b.options.MaxValues, "values"}, contents)
 		default:
-			values[name] = value
-			mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name, Line: line}, value)
+			positions[name] = len(all)
+			all = append(all, property{name, data, line})
 		}
-		values[name].Value = data
 		if foreignEntry.MatchString(entry) {
 			b.warn(line, "in a properties file, 'export' and a [section] are keys, and quotes are part of the value")
 		}
 	}
-	return mapping, nil
+	return all, nil
 }
 
 // propertyEntries yields each entry, joined with its continuation lines, and the number of its first line.
@@ -104,6 +128,17 @@ func propertyEntries(text string) iter.Seq2[int, string] {
 func parseProperty(entry string) (name, value string, ok bool) {
 	if entry[0] == '=' || entry[0] == ':' { // The library would leak a goroutine.
 		return "", "", false
+	}
+	if !strings.Contains(entry, `\`) { // The library is too slow for a large file, and only escapes need it.
+		end := strings.IndexAny(entry, " \t\f:=")
+		if end < 0 {
+			return entry, "", true
+		}
+		value = strings.TrimLeft(entry[end:], " \t\f")
+		if strings.HasPrefix(value, ":") || strings.HasPrefix(value, "=") {
+			value = strings.TrimLeft(value[1:], " \t\f")
+		}
+		return entry[:end], value, true
 	}
 	entry = surrogatePair.ReplaceAllStringFunc(entry, func(escape string) string { // The library would replace both halves.
 		if escape != `\\` {

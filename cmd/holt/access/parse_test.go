@@ -159,7 +159,12 @@ func TestAnExportKeepsNamesThatLookLikeLists(t *testing.T) {
 func TestAWrongFileIsRejectedBeforeItIsParsedCompletely(t *testing.T) {
 	tier.Slow(t)
 	const values = 2_000_000
-	for _, text := range []string{`{"users":[` + strings.Repeat("{},", values) + "{}]}", strings.Repeat("- a\n", values)} {
+	for _, text := range []string{
+		`{"users":[` + strings.Repeat("{},", values) + "{}]}",
+		strings.Repeat("- a\n", values),
+		"kind: Namespace\n---\n" + strings.Repeat("- a\n", values),
+		strings.Repeat("10:00:00 a line of a log\n", values),
+	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_, err := Parse(strings.NewReader(text))

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"mvdan.cc/sh/v3/syntax"
 )
@@ -41,23 +43,20 @@ func Split(line string) ([]string, error) {
 	return words, nil
 }
 
-// Limits of a line. The parser needs about 200 bytes for each piece of a word, and recurses within an expansion.
-const (
-	maxPieces         = 1 << 20
-	maxExpansionBytes = 64 << 10
-)
+// maxPieces limits a line, because the parser needs about 200 bytes for each piece of a word.
+const maxPieces = 1 << 20
 
-// checkCost estimates, without parsing a line, whether it exceeds those limits. Quoted text costs nothing.
+// checkCost estimates, without parsing a line, whether it exceeds maxPieces. Quoted text costs nothing. Within an expansion,
+// whose end is only a guess, each space or punctuation mark counts.
 func checkCost(line string) error {
-	var quote byte       // the open quotation mark, or 0
-	var depth, start int // the open brackets of an expansion, and its position
+	var quote byte // the open quotation mark, or 0
+	var depth int  // the open brackets of an expansion
 	pieces := 0
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
 		case c == '\\' && quote != '\'':
 			i++
-		case depth > 0 && i-start > maxExpansionBytes:
-			return fmt.Errorf("column %d: an expansion is longer than the limit of %d bytes; put the text in single quotes", start+1, maxExpansionBytes)
+		case c >= utf8.RuneSelf || unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c)):
 		case depth > 0:
 			pieces++
 			depth += strings.Count("({", string(c)) - strings.Count(")}", string(c))
@@ -67,7 +66,7 @@ func checkCost(line string) error {
 		case c == '#' && quote == 0 && (i == 0 || line[i-1] == ' '):
 			return nil
 		case c == '$' && i+1 < len(line) && (line[i+1] == '(' || line[i+1] == '{'):
-			start = i
+			pieces++
 			depth = 1
 			i++
 		case quote == 0 && (c == '"' || c == '\''):

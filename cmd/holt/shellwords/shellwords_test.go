@@ -41,6 +41,15 @@ func TestSplitFollowsShellQuotingAndRejectsInvalidLines(t *testing.T) {
 	}
 }
 
+func TestALongValueMayHaveUnbalancedBracketsInAnExpansion(t *testing.T) {
+	for _, expansion := range []string{"${x:-(}", "$(echo '(')"} {
+		value := expansion + strings.Repeat("y", 70_000)
+		if got, err := Split(`"` + value + `"`); err != nil || !slices.Equal(got, []string{value}) {
+			t.Errorf("Split() of a value with %s returned %d words and %v, want the value", expansion, len(got), err)
+		}
+	}
+}
+
 // Arbitrary input never panics, and any text survives each of the three ways of quoting it.
 func FuzzQuotingRoundTrips(f *testing.F) {
 	for _, seed := range []string{"", "it's", `a\"b`, "$(x) `y` ${z:-'}'}", "#", "é\t|", "a\rb", "\r", `\`} {

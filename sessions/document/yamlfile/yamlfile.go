@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"runtime"
 	"sort"
 	"strings"
 	"unicode/utf8"
@@ -40,13 +41,10 @@ const SplitDocuments = "split the file and apply each document separately, such 
 // versionDirective matches the start of a file that declares YAML 1.2, which the library parses but does not admit.
 var versionDirective = regexp.MustCompile(`^((?:\s|#.*\n)*)%YAML 1\.2`)
 
-// lineFeeds replaces the lone carriage returns of a text, at which jsonc would not end a comment.
-var lineFeeds = strings.NewReplacer("\r\n", "\r\n", "\r", "\n")
-
 // Parse returns the top node of the only document in a file, or nil if the file is empty. With onlyJSON, a mistake in
 // JSON is reported even if the result would be valid YAML. JSON may have comments and trailing commas.
 func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
-	return parse(contents, onlyJSON, maxValues, nil)
+	return parse(textfile.Decode(contents), onlyJSON, maxValues, nil)
 }
 
 // The samples of ParseSampling double in size from the first number of values to the second.
@@ -55,22 +53,43 @@ const (
 	maxSampleValues = 400_000
 )
 
-// ParseSampling is like Parse, for a format whose largest files need more memory than a wrong file should get. If there are
-// many values, it first passes growing beginnings of the document to check. If check rejects two with the same error, the
+// A text such as a log has few values, but very long ones. Above maxUnsampledBytes, YAML is therefore also sampled by size.
+const (
+	maxUnsampledBytes = 16 << 20
+	sampleBytes       = 512 << 10
+)
+
+// ParseSampling is like Parse, for a format whose largest files need more memory than a wrong file should get. If the file
+// is large, it first passes growing beginnings of the document to check. If check rejects two with the same error, the
 // cut is not the cause, and that error is returned.
 func ParseSampling(contents []byte, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
-	return parse(contents, false, maxValues, check)
+	text := textfile.Decode(contents)
+	if len(text) > maxUnsampledBytes {
+		runtime.GC() // The next copy of the text can then reuse the memory of contents.
+	}
+	return parse(text, false, maxValues, check)
 }
 
-func parse(contents []byte, onlyJSON bool, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
-	text := strings.TrimRight(strings.TrimLeft(textfile.Decode(contents), "\ufeff"), "\x1a")
-	var jsonErr error
-	if !json.Valid([]byte(text)) {
-		stripped := jsonc.ToJSON([]byte(lineFeeds.Replace(text))) // Both keep all offsets.
-		if jsonErr = json.Unmarshal(stripped, new(json.RawMessage)); jsonErr == nil {
-			text = string(stripped)
+// asJSON returns text without the comments and trailing commas of JSON. If it is not JSON, it is returned with the error.
+func asJSON(text string) (string, error) {
+	b := []byte(text) // This is the only copy, and all offsets stay the same.
+	if json.Valid(b) {
+		return text, nil
+	}
+	for i, c := range b {
+		if c == '\r' && !strings.HasPrefix(text[i:], "\r\n") { // jsonc would not end a comment here.
+			b[i] = '\n'
 		}
 	}
+	b = jsonc.ToJSONInPlace(b)
+	if !json.Valid(b) {
+		return text, json.Unmarshal(b, new(json.RawMessage))
+	}
+	return string(b), nil
+}
+
+func parse(text string, onlyJSON bool, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
+	text, jsonErr := asJSON(strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x1a"))
 	for i, r := range text { // The library reports these without a line.
 		if r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd") || jsonErr != nil && r != '\n' && isForbidden(r) {
 			return nil, &Error{1 + strings.Count(text[:i], "\n"), "the line is not UTF-8 text, or has a control character"}
@@ -89,7 +108,7 @@ func parse(contents []byte, onlyJSON bool, maxValues int, check func(top *yaml.N
 		return nil, ErrTooManyValues
 	case onlyJSON && errors.As(jsonErr, &syntax):
 		return nil, &Error{1 + strings.Count(text[:min(max(int(syntax.Offset)-1, 0), len(text))], "\n"), "invalid JSON: " + syntax.Error()}
-	case check != nil && values > 2*minSampleValues:
+	case check != nil:
 		if err := checkSamples(text, jsonErr == nil, values, check); err != nil {
 			return nil, err
 		}
@@ -108,13 +127,21 @@ func parseText(text string, isJSON bool) (*yaml.Node, error) {
 }
 
 func checkSamples(text string, isJSON bool, values int, check func(top *yaml.Node) error) error {
+	var samples []string
+	if !isJSON && len(text) > maxUnsampledBytes {
+		samples = append(samples, strings.ToValidUTF8(text[:sampleBytes], ""), strings.ToValidUTF8(text[:2*sampleBytes], ""))
+	}
+	for n := minSampleValues; values > 2*minSampleValues && n <= min(values, maxSampleValues); n *= 2 {
+		samples = append(samples, firstValues(text, n))
+	}
 	var previous error
-	for n := minSampleValues; n <= min(values, maxSampleValues); n *= 2 {
-		top, err := parseText(firstValues(text, n), isJSON)
-		if err != nil || top == nil {
-			return nil // If the whole text has this error too, parsing it ends just as early.
+	for _, sample := range samples {
+		top, err := parseText(sample, isJSON)
+		if top != nil && err == nil {
+			err = check(top)
+		} else if !errors.As(err, new(*Error)) {
+			continue // The cut can cause a syntax error. If the whole text has it too, parsing that ends just as early.
 		}
-		err = check(top)
 		if err != nil && previous != nil && err.Error() == previous.Error() {
 			return err
 		}
