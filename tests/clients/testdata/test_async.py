@@ -176,24 +176,21 @@ class Calls(AsyncCase):
     async def test_a_coroutine_function_is_no_parser(self):
         self.assertRaisesRegex(TypeError, "async def", self.subject.live, self.path, forever)
 
-    async def test_a_blocking_hold_in_async_with_or_await_is_given_up(self):
+    async def test_a_blocking_hold_in_async_with_is_given_up(self):
         async def enter(hold):
+            self.assertFalse(inspect.isawaitable(hold))
             async with hold:
                 pass
 
-        async def wait(hold):
-            await hold
-
         queue, member = f"{self.path}-queue", f"{self.path}-registration"
         self.client.enqueue(queue, "sweep")
-        for misuse in enter, wait:
-            for acquire in lambda: self.client.lock(self.path, timeout=0), lambda: self.client.take(queue, timeout=60):
-                with self.assertRaisesRegex(TypeError, "AsyncClient"):
-                    await misuse(acquire())
-                acquire().release()
+        for acquire in lambda: self.client.lock(self.path, timeout=0), lambda: self.client.take(queue, timeout=60):
             with self.assertRaisesRegex(TypeError, "AsyncClient"):
-                await misuse(self.client.register(member))
-            self.assertIsNone(self.client.exists(member))
+                await enter(acquire())
+            acquire().release()
+        with self.assertRaisesRegex(TypeError, "AsyncClient"):
+            await enter(self.client.register(member))
+        self.assertIsNone(self.client.exists(member))
 
     async def test_a_call_that_is_used_twice_explains_the_mistake(self):
         lock = self.subject.lock(self.path)

@@ -151,7 +151,8 @@ class Closing(ABC):
 class BlockingHold(ABC):
     """A lock, a job or a registration of the blocking client.
 
-    It is already held when `await` or `async with` rejects it, so it is given up.
+    It is already held when `async with` rejects it, so it is given up. It has no `__await__`, because a program that
+    awaits whatever is awaitable would then lose it.
     """
 
     @abstractmethod
@@ -159,15 +160,10 @@ class BlockingHold(ABC):
 
     if not TYPE_CHECKING:  # A type checker must still report the mistake.
 
-        def __await__(self):
+        async def __aenter__(self):
             with contextlib.suppress(HoltError):
                 self._give_up()
-            raise TypeError(
-                "holt.Client blocks the event loop and does not support `await` or `async with`; use holt.AsyncClient"
-            )
-
-        async def __aenter__(self):
-            await self
+            raise TypeError("holt.Client blocks the event loop and does not support `async with`; use holt.AsyncClient")
 
         async def __aexit__(self, *exception):
             """`async with` looks for this method before it calls the other."""
