@@ -82,7 +82,12 @@ type runRecord struct {
 	zxid uint64 // of the write that stored the record, or for a new run of the opening of its session
 }
 
+// encode returns the data of the znode. Two calls on one host can start in the same millisecond, so the record of a new run
+// has the last digits of its zxid as nanoseconds. Otherwise one call could give back the other's turn.
 func (r runRecord) encode() []byte {
+	if r.ExitStatus == nil && !r.Restored {
+		r.Start = r.Start.Add(time.Duration(r.zxid % uint64(time.Millisecond)))
+	}
 	data, _ := json.Marshal(r) // these fields always encode
 	return data
 }
@@ -267,7 +272,7 @@ func (cmd *Once) findOwnRun(ctx context.Context, c *client.Client, s *client.Ses
 	switch child, err := c.Get(ctx, cmd.Path+runningChild, client.Linearizable); {
 	case errors.Is(err, client.NoNode):
 		return &z.Stat, false, nil
-	case err != nil || child.Stat.EphemeralOwner != s.Owner: // Another call on this host can compose the same record.
+	case err != nil || child.Stat.EphemeralOwner != s.Owner:
 		return nil, false, err
 	}
 	return &z.Stat, true, nil

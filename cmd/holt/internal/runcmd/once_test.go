@@ -1,10 +1,56 @@
 package runcmd
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"holt/cmd/holt/internal/cli"
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
 )
+
+// Two calls on one host can open their sessions in the same millisecond. If one of them starts the job and dies, the other
+// must not give that turn back after its own transaction has failed.
+func TestOnceGivesBackOnlyItsOwnTurn(t *testing.T) {
+	server := clienttest.New()
+	t.Cleanup(server.Close)
+	server.Node.SetTime(time.Hour.Milliseconds())
+	c, err := client.New(client.Config{Endpoints: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	open := func() *client.Session {
+		s, err := c.OpenSession(t.Context(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	cmd := &Once{Path: "/job", Every: new(time.Hour)}
+	claim := func(s *client.Session) error {
+		defer cli.CloseSession(t.Context(), s)
+		_, err := cmd.claimPeriod(t.Context(), c, s, &cli.Console{Err: t.Output()})
+		return err
+	}
+	loser, winner := open(), open()
+	server.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/txn" || r.Header.Get("Holt-Session") != string(loser.ID) {
+			return
+		}
+		if err := claim(winner); err != nil {
+			t.Errorf("the first transaction failed: %v", err)
+		}
+		_ = cli.CloseSession(t.Context(), loser)
+	})
+	if claim(loser) == nil {
+		t.Fatal("a call whose session had ended got the turn")
+	}
+	if claim(open()) == nil {
+		t.Error("a later call got a second turn in the same period")
+	}
+}
 
 // A call belongs to the last scheduled time, or to the next one if it is only slightly early, also around changes of
 // daylight saving time. Invalid schedules are rejected.
