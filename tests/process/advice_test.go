@@ -121,12 +121,12 @@ func TestTheResizeHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	t.Parallel()
 	pod := func(readiness int) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Holt-Zxid", "0")
 			if r.URL.Path == "/readyz" {
 				w.WriteHeader(readiness)
 				return
 			}
 			w.Header().Set("Content-Type", "application/problem+json")
-			w.Header().Set("Holt-Zxid", "0")
 			w.WriteHeader(http.StatusUnauthorized)
 			fmt.Fprint(w, `{"status":401,"code":"auth_failed","detail":"wrong password"}`)
 		}))
