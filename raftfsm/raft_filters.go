@@ -24,6 +24,7 @@ import (
 //  7. guard.withSenderIdentity: votes and leaders are recognized by name, because an address can move.
 //  8. guard.Transport.waitDurable: only durable entries are acknowledged.
 //  9. guard.Transport.skipCompacted and guard.Logs.skipBoundaryCheck: an append matches wherever a snapshot has replaced the log.
+//     They never run during an installation (guard.Transport.install), so no entry is stored below the snapshot.
 //  10. guard.Transport.commitNotice: entries that are committed do not wait for the sync of later ones.
 //
 // Only the library's main loop then handles a request, except for heartbeats while it is busy; see guard.Transport.heartbeat.

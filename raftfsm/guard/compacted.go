@@ -67,15 +67,33 @@ func (t *Transport) covers(req *raft.InstallSnapshotRequest) bool {
 
 // awaitHeartbeat passes the library a heartbeat from the sender of req, and waits until its main loop has processed it.
 func (t *Transport) awaitHeartbeat(req *raft.InstallSnapshotRequest) error {
-	heartbeat := withSenderIdentity(&raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term})
+	_, err := t.process(raft.RPC{Command: withSenderIdentity(&raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term})})
+	return err
+}
+
+// install passes the library a snapshot, and waits until it has been installed or rejected. The caller holds t.submitting.
+//
+// The next append must be compared with the state that the installation leaves. If skipCompacted or skipBoundaryCheck removed its
+// consistency check earlier, the library would store its entries below the new snapshot, and adopt an old configuration among them.
+func (t *Transport) install(rpc raft.RPC) error {
+	result, err := t.process(rpc)
+	if err == nil {
+		rpc.Respond(result.Response, result.Error)
+	}
+	return err
+}
+
+// process passes an RPC to the library and returns the response, which the sender of the RPC does not receive.
+func (t *Transport) process(rpc raft.RPC) (raft.RPCResponse, error) {
 	processed := make(chan raft.RPCResponse, 1)
-	if err := t.deliver(raft.RPC{Command: heartbeat, RespChan: processed}); err != nil {
-		return err
+	rpc.RespChan = processed
+	if err := t.deliver(rpc); err != nil {
+		return raft.RPCResponse{}, err
 	}
 	select {
-	case <-processed:
-		return nil
+	case result := <-processed:
+		return result, nil
 	case <-t.closing:
-		return raft.ErrTransportShutdown
+		return raft.RPCResponse{}, raft.ErrTransportShutdown
 	}
 }

@@ -2,6 +2,8 @@ package guard
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -148,6 +150,54 @@ func TestSnapshotThatTheLogCoversLeavesTheConfiguration(t *testing.T) {
 			})
 		})
 	}
+}
+
+// slowReader is the empty data of a snapshot that takes 10 ms to arrive.
+type slowReader struct{}
+
+func (slowReader) Read([]byte) (int, error) {
+	time.Sleep(10 * time.Millisecond)
+	return 0, io.EOF
+}
+
+// An append that follows a follower's snapshot is delayed, and arrives while a later snapshot is being installed. The follower
+// must not store its entries below that snapshot, where an old configuration among them would replace the snapshot's.
+func TestAnAppendDuringAnInstallationLeavesTheConfiguration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := raft.NewInmemStore()
+		m := newMember(t, "a", bareServers.Servers, memberOptions{guarded: true, raw: store, trailing: 10})
+		defer m.stop(t)
+		_, leader := raft.NewInmemTransport("b")
+		leader.Connect("a", m.inmem)
+		install := func(index uint64, servers raft.Configuration) {
+			req := &raft.InstallSnapshotRequest{
+				RPCHeader: bareHeader("b", "b"), SnapshotVersion: 1, Term: 2, LastLogIndex: index, LastLogTerm: 2,
+				Configuration: raft.EncodeConfiguration(servers), ConfigurationIndex: index,
+			}
+			var resp raft.InstallSnapshotResponse
+			if err := leader.InstallSnapshot("a", "a", req, &resp, slowReader{}); err != nil || !resp.Success {
+				t.Errorf("InstallSnapshot(%d) = %+v, %v, want success", index, resp, err)
+			}
+		}
+		install(3, bareServers)
+
+		larger := raft.Configuration{Servers: append(bareServers.Clone().Servers, raft.Server{ID: "d", Address: "d"})}
+		go install(9, larger)
+		synctest.Wait()
+		outdated := &raft.Log{Index: 4, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(bareServers)}
+		req := &raft.AppendEntriesRequest{
+			RPCHeader: bareHeader("b", "b"), Term: 2, PrevLogEntry: 3, PrevLogTerm: 2, Entries: []*raft.Log{outdated},
+		}
+		noError(t, leader.AppendEntries("a", "a", req, new(raft.AppendEntriesResponse)))
+		synctest.Wait()
+
+		if got := m.raft.GetConfiguration().Configuration(); len(got.Servers) != len(larger.Servers) {
+			t.Errorf("the configuration is %v, want %v", got, larger)
+		}
+		if err := store.GetLog(outdated.Index, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
+			t.Errorf("GetLog(%d) = %v, want %v", outdated.Index, err, raft.ErrLogNotFound)
+		}
+	})
 }
 
 // slowSyncStore makes entries readable before their append returns, as the journal does.

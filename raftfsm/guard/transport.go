@@ -183,8 +183,8 @@ func (t *Transport) pump() {
 	}
 }
 
-// Submit delivers an RPC from another member to Raft, and returns once Raft has accepted it. It is exported for requests
-// that do not arrive through the inner transport. After an error, the RPC gets no response.
+// Submit delivers an RPC from another member to Raft, and returns once Raft has accepted it or, for a snapshot, has responded.
+// It is exported for requests that do not arrive through the inner transport. After an error, the RPC gets no response.
 func (t *Transport) Submit(rpc raft.RPC) error {
 	select {
 	case t.submitting <- struct{}{}:
@@ -203,6 +203,9 @@ func (t *Transport) Submit(rpc raft.RPC) error {
 		rpc.Reader = t.receiving(rpc.Reader)
 	}
 	rpc.Command = withSenderIdentity(rpc.Command)
+	if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+		return t.install(rpc)
+	}
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
 		if err := t.waitDurable(req); err != nil {
 			return err // Raft would acknowledge entries that are not durable.

@@ -2124,6 +2124,12 @@ var faults = map[string][]mutation{
 		test:    "TestASnapshotDoesNotHideLaterChangesOfMembership",
 		testPkg: "raftfsm",
 	}, {
+		name: "an append is adjusted while a snapshot is being installed",
+		pkg:  "raftfsm/guard",
+		old:  "return t.install(rpc)",
+		new:  "return t.deliver(rpc)",
+		test: "TestAnAppendDuringAnInstallationLeavesTheConfiguration",
+	}, {
 		name: "a snapshot is judged before the library is idle in its term",
 		pkg:  "raftfsm/guard",
 		old:  "if !t.covers(req) {\n\t\t\treturn false",
