@@ -92,7 +92,7 @@ func TestAnUnknownOutcomeIsResolvedWithItsIdempotencyKey(t *testing.T) {
 		s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 		args := append(strings.Fields(c.args), "--timeout=500ms")
 		exit, out, err := holt(t.Context(), "", args...)
-		found := regexp.MustCompile(`\(outcome_unknown\); to retry safely, repeat the command with --idempotency-key (\S+)\n$`).FindStringSubmatch(err)
+		found := regexp.MustCompile(`\(outcome_unknown\); .*to retry safely, repeat the command with --idempotency-key (\S+)\n$`).FindStringSubmatch(err)
 		if exit != cli.ExitUnknown || out != "" || found == nil {
 			t.Errorf("%s: exit status %d, stdout %q, stderr %q; want 5 and advice with the idempotency key", c.args, exit, out, err)
 			continue

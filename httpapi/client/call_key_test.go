@@ -130,6 +130,19 @@ func TestTimedOutWriteIsUnknownOnlyIfItMayHaveBeenApplied(t *testing.T) {
 	}
 }
 
+// A member reports an unknown outcome, and the deadline interrupts the retry. The error must not claim that no member responded.
+func TestAnInterruptedRetryKeepsTheMembersUnknownOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := &script{steps: map[string][]step{"a": {{status: 504, code: wire.OutcomeUnknown}, {hang: true}}}}
+		cl := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}, Timeout: 5 * time.Second})
+		_, err := cl.Delete(t.Context(), "/a", client.Any())
+		e, ok := errors.AsType[*client.Error](err)
+		if !ok || e.Code() != client.OutcomeUnknown || e.Problem.Status != 504 || e.Key != net.keys[0] || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Delete() = %v, want the member's unknown outcome, with the key and the deadline", err)
+		}
+	})
+}
+
 // After a write has returned an unknown outcome, repeating it with the same idempotency key also returns an unknown
 // outcome during an outage or after a denial. Once a repetition gets a result from the state machine, such as no_node,
 // errors are reported as they are. Writes with other keys are unaffected.
