@@ -21,6 +21,7 @@ import (
 //  4. sponsor: a voter whose configuration is out of date still takes part in an election.
 //  5. guard.Transport.verify and checkLeaderRequest: no damaged entry is stored, and no leader replaces an applied one.
 //  6. guard.Transport.acknowledgeCovered: a snapshot replaces neither a later state nor a later configuration.
+//     guard.Transport.checkFailedInstall then stops a member whose disk and library disagree after a failed installation.
 //  7. guard.withSenderIdentity: votes and leaders are recognized by name, because an address can move.
 //  8. guard.Transport.waitDurable: only durable entries are acknowledged.
 //  9. guard.Transport.skipCompacted and guard.Logs.skipBoundaryCheck: an append matches wherever a snapshot has replaced the log.

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"fmt"
 	"io"
 
 	"github.com/hashicorp/raft"
@@ -71,16 +72,53 @@ func (t *Transport) awaitHeartbeat(req *raft.InstallSnapshotRequest) error {
 	return err
 }
 
+// failedInstall is an installation that failed after its snapshot had become durable.
+type failedInstall struct {
+	index uint64 // the snapshot's last index
+	err   error
+}
+
 // install passes the library a snapshot, and waits until it has been installed or rejected. The caller holds t.submitting.
 //
 // The next append must be compared with the state that the installation leaves. If skipCompacted or skipBoundaryCheck removed its
 // consistency check earlier, the library would store its entries below the new snapshot, and adopt an old configuration among them.
-func (t *Transport) install(rpc raft.RPC) error {
+func (t *Transport) install(rpc raft.RPC, index uint64) error {
+	isDurable := func() bool { return t.logs != nil && t.logs.snapshotIndex.Load() >= index }
+	wasDurable := isDurable()
 	result, err := t.process(rpc)
-	if err == nil {
-		rpc.Respond(result.Response, result.Error)
+	if err != nil {
+		return err
 	}
-	return err
+	if resp, ok := result.Response.(*raft.InstallSnapshotResponse); ok && resp.Success {
+		t.failedInstall = nil
+	} else if result.Error != nil && !wasDurable && isDurable() {
+		t.failedInstall = &failedInstall{index, result.Error}
+	}
+	rpc.Respond(result.Response, result.Error)
+	return nil
+}
+
+// checkFailedInstall stops the member if a request cannot be served because an installation has failed. The caller holds t.submitting.
+//
+// The snapshot has then replaced the log on the disk, but not in the library. The leader normally sends it again, which finishes the
+// installation. A new leader may instead send an earlier snapshot, which Snaps would refuse forever, or entries, on which the library
+// would panic because their predecessors are gone. A restart makes the library read the real state.
+func (t *Transport) checkFailedInstall(request any) error {
+	failed := t.failedInstall
+	if failed == nil || t.term == nil {
+		return nil
+	}
+	var stuck bool
+	switch req := request.(type) {
+	case *raft.InstallSnapshotRequest:
+		stuck = req.Term >= t.term() && req.LastLogIndex < failed.index
+	case *raft.AppendEntriesRequest:
+		stuck = req.Term >= t.term() && req.PrevLogEntry <= failed.index && (req.PrevLogEntry > 0 || len(req.Entries) > 0)
+	}
+	if !stuck {
+		return nil
+	}
+	return t.logs.disk.trip(fmt.Errorf("install the snapshot at index %d: %w", failed.index, failed.err))
 }
 
 // process passes an RPC to the library and returns the response, which the sender of the RPC does not receive.

@@ -224,3 +224,59 @@ func TestAnEntryCoversASnapshotOnlyOnceItIsDurable(t *testing.T) {
 		}
 	})
 }
+
+// An installation fails after its snapshot has become durable. The member must survive every request that leads to another attempt,
+// and stop on any that the library would answer from the state before that snapshot.
+func TestOnlyAnotherInstallationContinuesAFailedOne(t *testing.T) {
+	snapshot := func(index uint64) any {
+		return &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: index, LastLogTerm: 2}
+	}
+	appendAfter := func(term, index uint64) any {
+		return &raft.AppendEntriesRequest{Term: term, PrevLogEntry: index, PrevLogTerm: 2}
+	}
+	for name, tt := range map[string]struct {
+		requests  []any
+		wantFatal bool
+	}{
+		"a heartbeat":                     {requests: []any{appendAfter(3, 0)}},
+		"a deposed leader's append":       {requests: []any{appendAfter(2, 40)}},
+		"an append beyond the snapshot":   {requests: []any{appendAfter(3, 41)}},
+		"the same snapshot and an append": {requests: []any{snapshot(40), appendAfter(3, 40)}},
+		"a later snapshot":                {requests: []any{snapshot(50)}},
+		"an earlier snapshot":             {requests: []any{snapshot(39)}, wantFatal: true},
+		"an append after the snapshot":    {requests: []any{appendAfter(3, 40)}, wantFatal: true},
+		"an append after the old log":     {requests: []any{appendAfter(3, 30)}, wantFatal: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				follower, _ := followerAt(t, 20, 25)
+				var fatal error
+				follower.logs.disk.fatal = func(err error) { fatal = err }
+				errRestore := errors.New("the snapshot cannot be restored")
+				go func() { // This stands in for the library, whose first installation fails.
+					result := errRestore
+					for {
+						select {
+						case rpc := <-follower.Consumer():
+							if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+								err := errors.Join(follower.logs.Boundary(req.LastLogIndex, req.LastLogTerm), result)
+								rpc.Respond(&raft.InstallSnapshotResponse{Success: err == nil}, err)
+								result = nil
+							} else {
+								rpc.Respond(&raft.AppendEntriesResponse{}, nil)
+							}
+						case <-follower.closing:
+							return
+						}
+					}
+				}()
+				for _, request := range append([]any{snapshot(40)}, tt.requests...) {
+					_ = follower.Submit(raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}) // Only fatal matters.
+				}
+				if got := errors.Is(fatal, errRestore); got != tt.wantFatal {
+					t.Errorf("the fatal error is %v, want the installation's error: %t", fatal, tt.wantFatal)
+				}
+			})
+		})
+	}
+}

@@ -116,8 +116,9 @@ type Transport struct {
 	patience  time.Duration
 	logs      *Logs
 
-	submitting     chan struct{} // held by Submit; guards notifiedCommit
-	notifiedCommit uint64        // the highest commit index that Raft received in an empty append
+	submitting     chan struct{}  // held by Submit; guards notifiedCommit and failedInstall
+	notifiedCommit uint64         // the highest commit index that Raft received in an empty append
+	failedInstall  *failedInstall // nil once a later installation has succeeded
 	consumer       chan raft.RPC
 	injected       chan raft.RPC // holds at most maxInjected RPCs; Inject fails when it is full
 	closing        chan struct{}
@@ -199,12 +200,15 @@ func (t *Transport) Submit(rpc raft.RPC) error {
 	if t.acknowledgeCovered(rpc) {
 		return nil
 	}
+	if err := t.checkFailedInstall(rpc.Command); err != nil {
+		return err
+	}
 	if rpc.Reader != nil && t.receiving != nil {
 		rpc.Reader = t.receiving(rpc.Reader)
 	}
 	rpc.Command = withSenderIdentity(rpc.Command)
-	if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-		return t.install(rpc)
+	if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+		return t.install(rpc, req.LastLogIndex)
 	}
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
 		if err := t.waitDurable(req); err != nil {
