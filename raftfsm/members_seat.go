@@ -180,15 +180,23 @@ func (n *Node) watchSeat() {
 //
 // Any other voter has a reason not to dial: it knows that this member has been removed or replaced, or it has lost its
 // directory. Its dial would only let an outdated member campaign, and empty founders could even elect that member.
+//
+// For the same reason, no voter is invited until a quorum of this lineage responds. Any other quorum would need empty founders.
 func (n *Node) inviteDials(addr string, views membershipViews) {
-	lineage, end := n.lineage(), n.logEnd()
+	lineage, end, voters := n.lineage(), n.logEnd(), n.voters()
 	var behind []server
-	for _, s := range n.voters() {
-		if view := views[s.Name]; lineage != 0 && view.Lineage == lineage && end.after(view.LogEnd) {
-			behind = append(behind, s)
+	responding := 1 // This member counts too.
+	for _, s := range voters {
+		if view := views[s.Name]; lineage != 0 && view.Lineage == lineage {
+			responding++
+			if end.after(view.LogEnd) {
+				behind = append(behind, s)
+			}
 		}
 	}
-	n.askMemberships(behind, addr)
+	if responding > len(voters)/2 {
+		n.askMemberships(behind, addr)
+	}
 }
 
 // findSeatHolder returns an error that wraps ErrSeatTaken if another process responds as this member. recorded is the address in

@@ -223,6 +223,39 @@ func TestEmptyFoundersDoNotDialAMemberThatHasMoved(t *testing.T) {
 	})
 }
 
+// A founder has moved, and the three original machines have been wiped. A voter that joined later has kept its data, but has missed the
+// move. The moved member must not invite that voter to dial it, because only the empty founders could complete its quorum.
+func TestAMovedMemberSeeksItsSeatOnlyBesideAQuorumOfItsLineage(t *testing.T) {
+	tier.Slow(t)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitRules(c)
+		leader, old := c.Leader(), c.Followers()[0]
+		survivor, fifth := join(t, c, leader, true), join(t, c, leader, true)
+		waitVoter(c, survivor)
+		waitVoter(c, fifth)
+		c.Converge()
+		c.LosePowerTogether(survivor, old)
+		moved := c.Copy(old)
+		c.Start(moved)
+		addMember(t, c, leader, c.Spec(moved, true))
+		waitVoter(c, moved)
+		c.Converge()
+		c.LosePowerTogether((old+1)%3, (old+2)%3, fifth, moved)
+
+		allowSecondHistory(c)
+		c.Start(survivor)
+		c.Start(moved)
+		for i := range 3 {
+			c.Empty(i)
+			c.Start(i)
+		}
+		time.Sleep(5 * time.Second)
+		if err := c.Node(moved).CheckSeat(); err == nil {
+			t.Errorf("the moved member holds its seat among the empty founders\n%s", c.Describe())
+		}
+	})
+}
+
 // A read index request can confirm the leader's term, but a copy of a member is no voter. Its request must not make a quorum with
 // a leader that is cut off, because the real member may be electing another one.
 func TestACopyDoesNotConfirmAnIsolatedLeader(t *testing.T) {

@@ -2126,9 +2126,15 @@ var faults = map[string][]mutation{
 	}, {
 		name: "an append is adjusted while a snapshot is being installed",
 		pkg:  "raftfsm/guard",
-		old:  "return t.install(rpc)",
-		new:  "return t.deliver(rpc)",
+		old:  "return t.install(rpc, req.LastLogIndex)",
+		new:  "_ = req\n\t\treturn t.deliver(rpc)",
 		test: "TestAnAppendDuringAnInstallationLeavesTheConfiguration",
+	}, {
+		name: "a member continues after a failed installation",
+		pkg:  "raftfsm/guard",
+		old:  "t.failedInstall = &failedInstall{index, result.Error}",
+		new:  "t.failedInstall = nil",
+		test: "TestOnlyAnotherInstallationContinuesAFailedOne",
 	}, {
 		name: "a snapshot is judged before the library is idle in its term",
 		pkg:  "raftfsm/guard",
@@ -2150,9 +2156,15 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a voter that knows of a replacement dials the old machine",
 		pkg:  "raftfsm",
-		old:  " && end.after(view.LogEnd)",
-		new:  " && end.Index > 0",
+		old:  "if end.after(view.LogEnd)",
+		new:  "if end.Index > 0",
 		test: "TestAReplacedMachineThatStartsDuringAnOutageGetsNoSeat",
+	}, {
+		name: "a member seeks its seat without a quorum of its lineage",
+		pkg:  "raftfsm",
+		old:  "responding > len(voters)/2",
+		new:  "responding > 0",
+		test: "TestAMovedMemberSeeksItsSeatOnlyBesideAQuorumOfItsLineage",
 	}, {
 		name: "an empty founder dials an old member",
 		pkg:  "raftfsm",
