@@ -181,7 +181,7 @@ func (n *Node) watchSeat() {
 // Any other voter has a reason not to dial: it knows that this member has been removed or replaced, or it has lost its
 // directory. Its dial would only let an outdated member campaign, and empty founders could even elect that member.
 //
-// For the same reason, no voter is invited until a quorum of this lineage responds. Any other quorum would need empty founders.
+// For the same reason, no voter is invited until a quorum of this lineage responds. Empty founders could complete any other quorum.
 func (n *Node) inviteDials(addr string, views membershipViews) {
 	lineage, end, voters := n.lineage(), n.logEnd(), n.voters()
 	var behind []server
