@@ -226,7 +226,7 @@ func TestAnEntryCoversASnapshotOnlyOnceItIsDurable(t *testing.T) {
 }
 
 // An installation fails after its snapshot has become durable. The member must survive every request that leads to another attempt,
-// and stop on any that the library would answer from the state before that snapshot.
+// and stop on any that the library would serve from the state before that snapshot.
 func TestOnlyAnotherInstallationContinuesAFailedOne(t *testing.T) {
 	snapshot := func(index uint64) any {
 		return &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: index, LastLogTerm: 2}
