@@ -507,7 +507,8 @@ func (m *mixture) stopAtSettledVoters() (voters []int) {
 		return nil
 	}
 	for i := range m.Len() {
-		if other := m.Node(i); other != nil && other.Stats().Term > before.Term {
+		// A later leader needs some of these voters. A removed member can stay in a later term without ever being elected.
+		if other := m.Node(i); other != nil && slices.Contains(names, m.Name(i)) && other.Stats().Term > before.Term {
 			return nil
 		}
 	}
