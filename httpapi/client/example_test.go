@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -321,4 +322,34 @@ func ExampleSession_Election() {
 	// Output:
 	// 10.0.0.1:80 leads
 	// nobody leads
+}
+
+// A document that is edited as a map keeps the types of its values. The write fails if the document has changed since the read.
+func ExampleClient_DocumentJSON() {
+	holt, done := dial()
+	defer done()
+	ctx := context.Background()
+	if _, err := holt.PutDocument(ctx, "/app", "port: 8080", client.DocumentOptions{Values: client.TypedValues}); err != nil {
+		log.Fatal(err)
+	}
+
+	body, read, err := holt.DocumentJSON(ctx, "/app", client.Local)
+	if err != nil {
+		log.Fatal(err)
+	}
+	var config map[string]any
+	if err := json.Unmarshal(body, &config); err != nil {
+		log.Fatal(err)
+	}
+	config["debug"] = true
+	if _, err := holt.PutDocument(ctx, "/app", config, client.DocumentOptions{Values: client.TypedValues, If: client.Tag(read.Tag)}); err != nil {
+		log.Fatal(err)
+	}
+
+	body, _, err = holt.DocumentJSON(ctx, "/app", client.Local)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(string(body))
+	// Output: {"debug":true,"port":8080}
 }

@@ -60,12 +60,21 @@ func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
 	}
 }
 
+// directoryWithExample returns a new directory with one file, which holds the example of docs/guides/testing.md in a language.
+func directoryWithExample(t *testing.T, language, file string) string {
+	t.Helper()
+	dir := t.TempDir()
+	example := codeBlocks(readPage(t, "guides/testing.md"), language)[0]
+	check(t, os.WriteFile(filepath.Join(dir, file), []byte(example), 0o644))
+	return dir
+}
+
 // This test downloads pytest.
 func TestThePythonServerFixtureWorksUnderPytest(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	requirePackages(t)
-	check(t, shell(t.TempDir(), `
+	check(t, shell(directoryWithExample(t, "python", "test_example.py"), `
 		export "`+pathWithHolt()+`" project="`+project+`"
 		if command -v micromamba; then
 			micromamba create --yes --quiet --prefix "$PWD/env" --override-channels --channel conda-forge python=3.10 pip 'pytest=9'
@@ -75,7 +84,7 @@ func TestThePythonServerFixtureWorksUnderPytest(t *testing.T) {
 		fi
 		env/bin/python -m pip install --quiet --no-index "$project"/dist/*.whl
 		cp "$project/test_fixture.py" .
-		env/bin/python -m pytest --strict-markers -W error test_fixture.py`))
+		env/bin/python -m pytest --strict-markers -W error test_fixture.py test_example.py`))
 }
 
 // This test downloads Vitest.
@@ -83,10 +92,11 @@ func TestTheTypeScriptServerFixtureWorksUnderVitest(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	requirePackages(t)
-	check(t, shell(t.TempDir(), `
+	check(t, shell(directoryWithExample(t, "ts", "example.spec.ts"), `
 		export "`+pathWithHolt()+`" project="`+project+`"
 		echo '{"type": "module"}' >package.json
 		npm install --prefer-offline --no-audit --no-fund vitest@4 "$project"/dist/*.tgz
 		cp "$project/fixture.spec.js" fixture.spec.ts # Vitest translates "await using" only in TypeScript.
+		echo 'app: {port: 8080}' >seed.yaml
 		for pool in forks threads; do node_modules/.bin/vitest run --pool "$pool" --testTimeout 60000; done`))
 }

@@ -108,16 +108,14 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	}
 }
 
-// Every Go snippet in the guides also appears in an example or in the demo, which other tests run. A complete program is
+// Every Go snippet in the manual also appears in an example or in the demo, which other tests run. A complete program is
 // no snippet, and TestAnExternalModuleCanUseTheGoClient runs it.
 func TestTheManualsGoSnippetsAppearInExamples(t *testing.T) {
 	examples := unindented(readFile(t, "httpapi/client/example_test.go") + readFile(t, "httpapi/client/recipes/example_test.go") +
 		readFile(t, "cmd/holt/demo/worker.go") + readFile(t, "cmd/holt/demo/master.go"))
 	var pages strings.Builder
 	for _, name := range manualPages(t) {
-		if strings.HasPrefix(name, "guides/") {
-			pages.WriteString(readFile(t, "docs/"+name))
-		}
+		pages.WriteString(readFile(t, "docs/"+name))
 	}
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages.String(), -1)
 	if len(blocks) < 5 {
