@@ -588,3 +588,25 @@ func TestShellRequestSharesTheHeadersWithItsCaller(t *testing.T) {
 		}
 	})
 }
+
+// Where the manual copies data before it discards the original, a member without a quorum must not supply that copy, which
+// could lack acknowledged writes.
+func TestTheManualDiscardsNoDataAfterAStaleCopy(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	cluster := bin.NewCluster(t, 3, nil).Start()
+	survivor := cluster.Members[0].URL
+	newRecipeShell(t).run(survivor, "holt set --parents /teams/pay x && holt set /app x")
+	cluster.Members[1].Kill()
+	cluster.Members[2].Kill()
+	for page, pattern := range map[string]string{
+		"operations/scaling.md": `(holt export /teams/pay .*?) &&`,
+		"reference/releases.md": `(mkdir saved && holt export .*?) &&`,
+		"runbooks/lost-data.md": `(holt snapshot save .*?) &&`,
+	} {
+		t.Run(page, func(t *testing.T) {
+			t.Parallel()
+			newRecipeShell(t).run(survivor, "OLD=$HOLT_ENDPOINTS; "+manualText(t, page, pattern)+" --timeout 5s; [ $? = 6 ]")
+		})
+	}
+}
