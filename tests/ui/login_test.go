@@ -134,6 +134,7 @@ func TestThePageFollowsTheUser(t *testing.T) {
 	moreAction(p, "Notify me")
 	switchUser := func(from, to string) {
 		p.Click("button", from)
+		p.Within("dialog", "You are signed in").See("Everyone") // The identities move the buttons when they arrive.
 		p.Click("button", "Sign out")
 		signInAs(p, to)
 		p.Press("Control+k")
