@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"io"
 	"runtime"
 	"strconv"
 	"strings"
@@ -156,6 +157,15 @@ func TestAnExportKeepsNamesThatLookLikeLists(t *testing.T) {
 	}
 }
 
+// allocatedBy returns the number of bytes that f allocates.
+func allocatedBy(f func()) int64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int64(after.TotalAlloc - before.TotalAlloc)
+}
+
 func TestAWrongFileIsRejectedBeforeItIsParsedCompletely(t *testing.T) {
 	tier.Slow(t)
 	const values = 2_000_000
@@ -165,13 +175,13 @@ func TestAWrongFileIsRejectedBeforeItIsParsedCompletely(t *testing.T) {
 		"kind: Namespace\n---\n" + strings.Repeat("- a\n", values),
 		strings.Repeat("10:00:00 a line of a log\n", values),
 	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, err := Parse(strings.NewReader(text))
-		runtime.ReadMemStats(&after)
+		// Reading does not count, because io.ReadAll allocates twice as much under the race detector.
+		reading := allocatedBy(func() { _, _ = io.ReadAll(strings.NewReader(text)) })
+		var err error
+		total := allocatedBy(func() { _, err = Parse(strings.NewReader(text)) })
 		// A node of the YAML library alone has 152 bytes.
-		if perValue := (after.TotalAlloc - before.TotalAlloc) / values; err == nil || perValue > 150 {
-			t.Errorf("Parse(%.20q) = %v and allocated %d bytes for each value, want an error and at most 150", text, err, perValue)
+		if perValue := (total - reading) / values; err == nil || perValue > 100 {
+			t.Errorf("Parse(%.20q) = %v and allocated %d bytes for each value, want an error and at most 100", text, err, perValue)
 		}
 	}
 }
