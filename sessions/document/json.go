@@ -75,8 +75,13 @@ func (e *NotTextError) Error() string {
 	return fmt.Sprintf("the data of %s is not UTF-8, which JSON cannot represent", e.Path)
 }
 
+// errOrphan returns the error for an entry that has no place in a document.
+func errOrphan(e Entry) error {
+	return fmt.Errorf("%s cannot be encoded, because it does not follow its parent", e.Path)
+}
+
 // Encode returns the document of a subtree, which is given in the order of an export and must not be empty. The error is
-// a *NotTextError, or a *LimitError if the document has more than limit bytes.
+// a *NotTextError, or a *LimitError if the document has more than limit bytes. It is also an error if an entry lacks its parent.
 func Encode(entries []Entry, format Format, limit int) ([]byte, error) {
 	size := 0
 	for _, e := range entries {
@@ -93,6 +98,9 @@ func Encode(entries []Entry, format Format, limit int) ([]byte, error) {
 	e := jsonEncoder{out: out, rest: entries, format: format}
 	if err := e.writeZnode(true); err != nil {
 		return nil, err
+	}
+	if len(e.rest) > 0 {
+		return nil, errOrphan(e.rest[0])
 	}
 	e.out.writeByte('\n')
 	return e.out.result()

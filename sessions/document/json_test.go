@@ -82,3 +82,17 @@ func FuzzEncode(f *testing.F) {
 		}
 	})
 }
+
+func TestEncodeRejectsAnEntryWithoutItsParent(t *testing.T) {
+	for _, paths := range []string{"/app /app/a/b", "/app /app/a /app/b/c", "/app /app/a /app/a/b /app/c/d /app/e", "/app /other"} {
+		var entries []Entry
+		for path := range strings.FieldsSeq(paths) {
+			entries = append(entries, Entry{Path: znode.MustPath(path), Data: "x"})
+		}
+		for _, format := range []Format{{}, {YAML: true}} {
+			if text, err := Encode(entries, format, MaxBytes); err == nil {
+				t.Errorf("Encode(%s, %+v) = %q, want an error", paths, format, text)
+			}
+		}
+	}
+}

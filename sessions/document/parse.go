@@ -58,12 +58,12 @@ func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 			"check its URL, and give curl the flag --fail")
 	}
 	b.Warnings = b.warnings.list()
-	b.mixingLines = make(map[string]bool)
+	b.noteLines = make(map[string]bool)
 	for line := range bytes.Lines(contents) {
-		if !options.IsBase || !bytes.HasPrefix(line, []byte(mixingPrefix)) || len(b.mixingLines) == len(b.Znodes) {
+		if !options.IsBase || !bytes.HasPrefix(line, []byte(notePrefix)) || len(b.noteLines) == len(b.Znodes) {
 			break
 		}
-		b.mixingLines[string(line)] = true
+		b.noteLines[string(line)] = true
 	}
 	return &b.Tree, nil
 }

@@ -12,12 +12,29 @@ import (
 // maxConflicts limits ConflictError.Paths.
 const maxConflicts = 100
 
-const mixingPrefix = "# holt: this value may have keys: "
+// note is the beginning of a YAML comment with which the base of a plan says what the difference of two documents cannot.
+// The notes precede the base's keys, and each names one key.
+type note string
 
-// mixingLine returns the line with which the base of a plan starts if that plan gives a znode both a value and keys. Its author
-// has seen the warning about that, so the patch may do the same to that znode. Any other patch takes it for a conflict.
-func (t *Tree) mixingLine(path znode.Path) string {
-	return fmt.Sprintf("%s%+q\n", mixingPrefix, path.String()[len(t.Znodes[0].Path.String()):])
+const (
+	notePrefix = "# holt: this "
+	// mixingNote means that the plan gives the key both a value and keys. Its author has seen the warning about that, so the
+	// patch may do the same. Any other patch takes it for a conflict. Older releases stop reading at any other note, so
+	// these come first.
+	mixingNote note = notePrefix + "value may have keys: "
+	// stayingNote means that the plan keeps the key although the source lacks it. The base has it only as the way to removed keys.
+	stayingNote note = notePrefix + "key stays: "
+	// missingNote means that the plan creates the top, although the source is as empty as the base.
+	missingNote note = notePrefix + "key is missing: "
+)
+
+// noteLine returns the line that attaches a note to the key at path.
+func (t *Tree) noteLine(n note, path znode.Path) string {
+	return fmt.Sprintf("%s%+q\n", n, path.String()[len(t.Znodes[0].Path.String()):])
+}
+
+func (t *Tree) hasNote(n note, path znode.Path) bool {
+	return len(t.noteLines) > 0 && t.noteLines[t.noteLine(n, path)]
 }
 
 // ConflictError reports the keys of a patch that no longer have the base's value.
@@ -79,7 +96,7 @@ func unread(path znode.Path) match { return match{Live: Live{Path: path}, exists
 
 // remove plans the removal of a key if the document lacks it. Its children must have been planned before.
 func (p *patchPlanner) remove(was *Znode) error {
-	if p.Document.Contains(was.Path) {
+	if p.Document.Contains(was.Path) || p.Base.hasNote(stayingNote, was.Path) {
 		return nil
 	}
 	live, err := p.Read(was.Path)
@@ -109,10 +126,27 @@ func (p *patchPlanner) hasMoreKeys(live *Live, n int64) bool {
 	return live.Children > n && (p.HasMoreKeys == nil || p.HasMoreKeys(live.Path, n))
 }
 
+// matchOf returns the match for a znode whose value the patch decides. It counts the ephemeral children only if there are no others.
+func (p *patchPlanner) matchOf(live *Live) match {
+	m := match{Live: *live, exists: true, decided: true}
+	if !p.hasMoreKeys(live, 0) {
+		m.ephemerals = live.Children
+	}
+	return m
+}
+
+// keptKeys returns 0 if the patch leaves a znode none of its present keys, and otherwise an upper bound on their number.
+func (p *patchPlanner) keptKeys(live *Live) int64 {
+	if !p.hasMoreKeys(live, p.removed[live.Path]) {
+		return 0
+	}
+	return live.Children - p.removed[live.Path]
+}
+
 // mustKeepShape reports whether it is a conflict if the patch leaves a key with both a value and keys. A base
 // without keys says nothing about the shape of the top, which is always read as a mapping.
 func (p *patchPlanner) mustKeepShape(path znode.Path) bool {
-	return !p.Base.mixingLines[p.Base.mixingLine(path)] && (path != p.plan.whole.path || p.Base.Znodes[0].hasChildren)
+	return !p.Base.hasNote(mixingNote, path) && (path != p.plan.whole.path || p.Base.Znodes[0].hasChildren)
 }
 
 // isEmptyString reports whether a document shows a znode as "". Without types, so does an empty mapping. The top gets
@@ -128,9 +162,10 @@ func (p *patchPlanner) write(wanted Znode) error {
 		return p.add(wanted)
 	}
 	was := p.Base.find(wanted.Path)
-	sameType := was.HasData == wanted.HasData && (was.meant == wanted.meant || min(was.meant, wanted.meant) == znode.NoType)
+	isMereText := wanted.meant == znode.NoType || was.meant == znode.NoType && wanted.imposed == znode.NoType
+	sameType := was.HasData == wanted.HasData && (was.meant == wanted.meant || isMereText)
 	isEmptied := was.hasChildren && !wanted.hasChildren && !wanted.HasData // It may need a type to remain a mapping.
-	if sameType && was.Data == wanted.Data && !isEmptied {
+	if sameType && was.Data == wanted.Data && !isEmptied && !p.Base.hasNote(missingNote, wanted.Path) {
 		return nil
 	}
 	// Another spelling is written if that is possible. It is no reason to fail, because the base may have passed through JavaScript.
@@ -139,19 +174,22 @@ func (p *patchPlanner) write(wanted Znode) error {
 	needsLeaf := wanted.isValue() && p.mustKeepShape(wanted.Path) && (!was.isValue() || was.Data == "" || wanted.Data == "")
 	live, err := p.Read(wanted.Path)
 	switch holds := err == nil && p.stillHas(live, was); {
+	case err == nil && live == nil && p.Base.IsEmpty(): // An empty base also describes a missing document.
+		p.include(wanted, match{})
 	case !holds && isOptional:
 	case err != nil:
 		return err
 	case !holds, needsLeaf && p.hasMoreKeys(live, p.removed[wanted.Path]):
 		p.conflicts = append(p.conflicts, wanted.Path.String())
-	case isOptional && isEmptied && live.Children > p.removed[wanted.Path]:
+	case isOptional && isEmptied && p.keptKeys(live) > 0:
 	default:
-		m := match{Live: *live, exists: true, decided: true}
+		m := p.matchOf(live)
+		knowsOfKeys := was.isMapping || was.hasChildren || wanted.hasOwnKey || p.Base.hasNote(mixingNote, wanted.Path)
 		if needsLeaf {
 			tag := p.tagWithLosses(live)
 			p.plan.replaced = append(p.plan.replaced, region{live.Path, tag, int(tag.Znodes + live.Children - p.removed[live.Path])})
-		} else if !wanted.hasChildren && (was.isMapping || was.hasChildren) {
-			m.omitted = live.Children - p.removed[wanted.Path]
+		} else if !wanted.hasChildren && knowsOfKeys {
+			m.omitted = p.keptKeys(live)
 		}
 		if wanted.HasData && !live.HasACL {
 			p.plan.StaysOpen = live.Path.String()
@@ -180,7 +218,9 @@ func (p *patchPlanner) add(wanted Znode) error {
 		(!p.Base.IsEmpty() || live.Type == znode.StringType) && live.Created == 0 && p.isEmptyString(live):
 		p.conflicts = append(p.conflicts, wanted.Path.String())
 	default:
-		p.include(wanted, match{Live: *live, exists: true, decided: true, omitted: live.Children})
+		m := p.matchOf(live)
+		m.omitted = p.keptKeys(live)
+		p.include(wanted, m)
 	}
 	return nil
 }
@@ -198,7 +238,7 @@ func (p *patchPlanner) readParent(path znode.Path) {
 	case live != nil && p.hasBecomeValue(live):
 		p.conflicts = append(p.conflicts, path.String())
 	case live != nil:
-		parent.Live = *live
+		*parent = p.matchOf(live)
 		parent.decided = live.Data == "" && p.mustKeepShape(path) // The transaction then checks that it has not been given a value.
 		if p.Document.find(path).HasData {
 			parent.Data = "" // The author knows about the data, so it needs neither a warning nor another type.
@@ -264,22 +304,32 @@ func (p *Plan) Base(limit int) ([]byte, error) {
 		wanted := &p.source.Znodes[i]
 		e := Entry{Path: wanted.Path, Type: znode.MappingType}
 		isMapping := live.Data == "" && live.isParent()
-		if (live.decided || live.changed || live.Data == "" && i > 0) && !isMapping {
+		if (live.decided || live.changed || live.Data == "" && i > 0) && !isMapping && live.exists {
 			e.Data = live.Data
 			e.Type = live.Type
 		}
 		keepsValue := e.Data != live.Data && !live.isParent() && wanted.hasChildren
 		if i > 0 && keepsValue || wanted.isValue() && live.omitted > 0 {
-			header = append(header, p.source.mixingLine(wanted.Path)...)
+			header = append(header, p.source.noteLine(mixingNote, wanted.Path)...)
 		}
 		if live.exists || i == 0 {
 			entries = append(entries, e)
 		}
 	}
+	staying := make(map[znode.Path]bool)
 	for _, s := range p.Steps {
-		if s.Action == Remove {
-			entries = append(entries, Entry{s.Path, s.Old, s.OldType})
+		if s.Action != Remove {
+			continue
 		}
+		entries = append(entries, Entry{s.Path, s.Old, s.OldType})
+		for path := s.Path.Parent(); p.spared[path] && !p.source.Contains(path) && !staying[path]; path = path.Parent() {
+			staying[path] = true
+			entries = append(entries, Entry{Path: path, Type: znode.MappingType})
+			header = append(header, p.source.noteLine(stayingNote, path)...)
+		}
+	}
+	if p.CreatesRoot() && p.source.IsEmpty() {
+		header = append(header, p.source.noteLine(missingNote, p.whole.path)...)
 	}
 	slices.SortFunc(entries, func(a, b Entry) int { return ComparePaths(a.Path.String(), b.Path.String()) })
 	format := Format{EscapedSlashes: p.source.slashes == EscapeSlashes}

@@ -3,6 +3,7 @@ package document
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 func planPatch(t *testing.T, m *znode.Machine, base, source string) (*Plan, error) {
@@ -29,19 +31,34 @@ func planPatch(t *testing.T, m *znode.Machine, base, source string) (*Plan, erro
 		}
 		return nil, nil
 	}
-	return Patch{Base: parse(base, true), Document: parse(text, false), WithoutTypes: words["version12"], Read: read}.Plan()
+	hasMoreKeys := func(path znode.Path, keys int64) bool {
+		for child := range m.State().Tree.Children(path, "") {
+			if child.Owner() == 0 {
+				keys--
+			}
+		}
+		return keys < 0
+	}
+	return Patch{Base: parse(base, true), Document: parse(text, false), WithoutTypes: words["version12"], Read: read, HasMoreKeys: hasMoreKeys}.Plan()
+}
+
+// baseOf returns the base of a plan as the text that a member parses.
+func baseOf(t *testing.T, plan *Plan) string {
+	t.Helper()
+	encoded, err := plan.Base(MaxBytes)
+	if err != nil {
+		t.Fatalf("Base() = %v, want nil", err)
+	}
+	base := string(encoded)
+	json.Unmarshal(encoded, &base)
+	return base
 }
 
 // wantEquivalentPatch checks that a patch from the base of a plan leads to the same document as the plan.
 func wantEquivalentPatch(t *testing.T, m *znode.Machine, source string) {
 	t.Helper()
 	put := mustPlan(t, m, source)
-	if put.CreatesRoot() && len(put.Steps) == 1 {
-		return // A patch without differences creates nothing.
-	}
-	encoded, _ := put.Base(MaxBytes)
-	base := string(encoded)
-	json.Unmarshal(encoded, &base)
+	base := baseOf(t, put)
 	patch, err := planPatch(t, m, base, source)
 	if err != nil {
 		t.Fatalf("the patch from %s to %s failed: %v, want it to succeed", base, source, err)
@@ -112,9 +129,7 @@ func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 		m := newMachine()
 		apply(t, m, "typed "+live+"\nlist: [1]")
 		source = "typed " + source + "\nlist: [1]"
-		encoded, _ := mustPlan(t, m, source).Base(MaxBytes)
-		base := string(encoded)
-		json.Unmarshal(encoded, &base)
+		base := baseOf(t, mustPlan(t, m, source))
 		if patch, err := planPatch(t, m, base, source); err != nil || len(patch.Steps) != 1 {
 			t.Errorf("the patch from %q to %q on %q is %+v, %v, want one step", base, source, live, patch, err)
 		}
@@ -127,13 +142,131 @@ func TestTheBaseOfAPlanMixesOnlyTheKeysThatThePlanDid(t *testing.T) {
 	m := newMachine()
 	apply(t, m, "{é: {x: 1}, db: {host: h}}")
 	const source = "{é: new, db: {host: h, port: 1}}"
-	encoded, _ := mustPlan(t, m, source).Base(MaxBytes)
-	var base string
-	json.Unmarshal(encoded, &base)
+	base := baseOf(t, mustPlan(t, m, source))
 	apply(t, m, "prune {é: {x: 1}, db: url}")
 	_, err := planPatch(t, m, base, source)
 	if conflict, ok := errors.AsType[*ConflictError](err); !ok || strings.Join(conflict.Paths, " ") != "/app/db" {
 		t.Errorf("the patch from %q gives %v, want a conflict only at /app/db", base, err)
+	}
+}
+
+// addEphemerals opens a session, and creates an ephemeral znode with its parents at each path where that is possible.
+func addEphemerals(m *znode.Machine, paths ...string) {
+	key := znode.SessionKey{1}
+	m.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key, 60_000)}})
+	for _, path := range paths {
+		op := znode.Op{Kind: znode.Create, Path: znode.MustPath(path), Mode: znode.Ephemeral, Parents: true}
+		m.Apply(&znode.Txn{Session: &key, Ops: []znode.Op{op}})
+	}
+}
+
+// describeSteps returns the steps as the response to a dry run shows them.
+func describeSteps(plan *Plan) string {
+	var text strings.Builder
+	for _, s := range plan.Steps {
+		before, after := plan.TypesOf(s)
+		fmt.Fprintf(&text, "%s %s from %q (%v) to %q (%v)\n", s.Action, s.Path, s.Old, before, s.New, after)
+	}
+	return text.String()
+}
+
+// A reviewed prune removes the keys below a znode that stays for a lock, and keeps that znode even if the lock has since been
+// released. A plan without such a znode has a plain base.
+func TestTheBaseOfAPruneKeepsTheParentOfALock(t *testing.T) {
+	const stored, source = "{db: a, jobs: {schedule: daily}, password: old}", "prune {db: b}"
+	locked, released := newMachine(), newMachine()
+	apply(t, locked, stored)
+	apply(t, released, stored)
+	if got, want := baseOf(t, mustPlan(t, released, source)), `{"db":"a","jobs":{"schedule":"daily"},"password":"old"}`+"\n"; got != want {
+		t.Errorf("without a lock, the base is %q, want %q", got, want)
+	}
+	addEphemerals(locked, "/app/jobs/leader/lock")
+	put := mustPlan(t, locked, source)
+	for _, m := range []*znode.Machine{locked, released} {
+		patch, err := planPatch(t, m, baseOf(t, put), source)
+		if err != nil || describeSteps(patch) != describeSteps(put) {
+			t.Errorf("the patch from %q is %+v, %v, want the steps\n%s", baseOf(t, put), patch, err, describeSteps(put))
+		}
+	}
+}
+
+func TestAPatchWithAnEmptyBaseCreatesTheTop(t *testing.T) {
+	for source, want := range map[string]string{"{.: own, a: 1}": `{".":"own","a":1}`, ".: own": `{".":"own"}`} {
+		m := newMachine()
+		plan, err := planPatch(t, m, "{}", source)
+		if err != nil {
+			t.Fatalf("the patch to %s returned %v, want nil", source, err)
+		}
+		commit(m, plan, GuardOptions{MaxOps: 100})
+		if got := readJSON(m); got != want {
+			t.Errorf("the patch to %s gives %s, want %s", source, got, want)
+		}
+	}
+	if plan, err := planPatch(t, newMachine(), "{}", "{}"); err != nil || len(plan.Steps) > 0 {
+		t.Errorf("the patch without differences is %+v, %v, want no steps", plan, err)
+	}
+}
+
+var randomKeys = []string{"a", "b", "c", "0"}
+
+// randomDocument returns a mapping in YAML's flow style.
+func randomDocument(rng *rand.Rand, depth int) string {
+	values := []string{"''", "~", "x", "y", "1", "'1'", "1.0", "False", "[]", "[x]", "[x, {a: 1}]", "{}", "!!binary /w==", "{x/y: 1}"}
+	var pairs []string
+	if rng.IntN(8) == 0 {
+		pairs = append(pairs, ".: "+values[rng.IntN(8)])
+	}
+	for _, key := range randomKeys {
+		switch choice := rng.IntN(4); {
+		case choice == 0 && depth > 0:
+			pairs = append(pairs, key+": "+randomDocument(rng, depth-1))
+		case choice <= 1:
+			pairs = append(pairs, key+": "+values[rng.IntN(len(values))])
+		}
+	}
+	return "{" + strings.Join(pairs, ", ") + "}"
+}
+
+// Random documents are written over random trees with locks and other ephemerals. The patch from the base of each plan has
+// exactly the steps of that plan.
+func TestAPatchFromTheBaseOfARandomPlanMakesThatPlan(t *testing.T) {
+	for _, seed := range tier.Seeds(t, 5) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		pick := func(words ...string) string { return words[rng.IntN(len(words))] }
+		for range 100 {
+			m := newMachine()
+			options := pick("", "typed ", "text ") + pick("", "", "children ") + pick("", "escape ")
+			var stored string
+			var ephemerals []string
+			if rng.IntN(10) > 0 {
+				stored = options + randomDocument(rng, 2)
+				commit(m, mustPlan(t, m, stored), GuardOptions{MaxOps: 1000})
+				for range rng.IntN(4) {
+					path := top.String()
+					for range rng.IntN(4) {
+						path += "/" + pick(randomKeys...)
+					}
+					ephemerals = append(ephemerals, path+"/"+pick("lock", "lock", "c"))
+				}
+				addEphemerals(m, ephemerals...)
+			}
+			source := pick(options, options, "") + pick("", "prune ", "prune ") + randomDocument(rng, 2)
+			put, err := planFor(m, source)
+			if errors.As(err, new(*EphemeralError)) || errors.Is(err, ErrPrunesEverything) {
+				continue
+			} else if err != nil {
+				t.Fatalf("seed %d: planning %s failed: %v, want it to succeed", seed, source, err)
+			}
+			base := baseOf(t, put)
+			patch, err := planPatch(t, m, base, source)
+			got := fmt.Sprintln(err)
+			if err == nil {
+				got = describeSteps(patch)
+			}
+			if want := describeSteps(put); got != want {
+				t.Fatalf("seed %d: over %s with the ephemerals %s, the patch from %q to %s gives\n%swant\n%s", seed, stored, ephemerals, base, source, got, want)
+			}
+		}
 	}
 }
 

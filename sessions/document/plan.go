@@ -61,7 +61,7 @@ var (
 	ErrUnreadableList   = errors.New("you lack read permission on a part of a list that the source replaces")
 )
 
-// EphemeralError reports that a source would write an ephemeral znode, or give it children.
+// EphemeralError reports that a source names an ephemeral znode, which would not outlive its session.
 type EphemeralError struct{ Path znode.Path }
 
 func (e *EphemeralError) Error() string {
@@ -169,11 +169,11 @@ func (p *Planner) trackLists(n *Live, isList bool) (inItem bool) {
 // compare determines the value that one of the source's znodes will have, and plans its change if it exists.
 func (p *Planner) compare(live *match, wanted *Znode) {
 	// A mapping leaves the data of a parent alone, because programs keep their own data there.
-	wasValue := p.prune && live.Children == 0 && !p.plan.source.FromDirectory && !live.Ephemeral
+	wasValue := p.prune && live.Children == 0 && !p.plan.source.FromDirectory
 	live.decided = live.decided || wanted.HasData || wasValue || live.inItem || wanted.hasListItems && isList(live.Data)
 	data, recorded := p.resolve(live, wanted)
 	live.nextType = recorded
-	if p.WithoutTypes || live.Ephemeral {
+	if p.WithoutTypes {
 		live.nextType = live.Type
 	}
 	p.warnOfShape(live, wanted, data)
@@ -272,7 +272,7 @@ func (p *Planner) addMissing() error {
 	plan := &p.plan
 	for i, wanted := range plan.source.Znodes {
 		live := &plan.live[i]
-		if live.changed && live.Ephemeral {
+		if live.Ephemeral {
 			return &EphemeralError{live.Path}
 		}
 		if live.exists {
@@ -283,9 +283,6 @@ func (p *Planner) addMissing() error {
 			continue
 		}
 		parent := &plan.live[plan.source.index[wanted.Path.Parent()]]
-		if parent.Ephemeral {
-			return &EphemeralError{parent.Path}
-		}
 		parent.Created++
 		if parent.HasACL {
 			plan.Exposed = wanted.Path.String()

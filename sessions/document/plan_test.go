@@ -1,6 +1,7 @@
 package document
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -54,7 +55,7 @@ func cutOptions(source string) (text string, options Options, words map[string]b
 func liveOf(n *znode.Znode) Live {
 	return Live{
 		Path: n.Path(), Data: n.Data(), Type: n.Type(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
-		Children: n.NumChildren(), Created: n.Created(),
+		Children: n.NumChildren(), Created: n.Created(), Ephemeral: n.Owner() != 0,
 	}
 }
 
@@ -170,6 +171,16 @@ func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
 		apply(t, m, tt.rival)
 		if got := commit(m, plan, tt.options).Code; got != tt.want {
 			t.Errorf("a plan with %+v returned %v after %s, want %v", tt.options, got, tt.rival, tt.want)
+		}
+	}
+}
+
+func TestASourceMustNotNameAnEphemeral(t *testing.T) {
+	m := newMachine()
+	addEphemerals(m, "/app/worker")
+	for _, source := range []string{"worker: ''", "worker: x", "worker: {}", "worker: {a: 1}"} {
+		if _, err := planFor(m, source); !errors.As(err, new(*EphemeralError)) {
+			t.Errorf("planning %s returned %v, want an EphemeralError", source, err)
 		}
 	}
 }

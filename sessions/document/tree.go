@@ -115,7 +115,7 @@ type Tree struct {
 
 	index           map[znode.Path]int // into Znodes
 	isJSON          bool
-	mixingLines     map[string]bool // the lines with mixingPrefix at the start of the source
+	noteLines       map[string]bool // the notes at the start of a base
 	slashes         Slashes
 	listsAsChildren bool
 }
@@ -132,19 +132,27 @@ func (t *Tree) Contains(path znode.Path) bool {
 // find returns the znode at a path that is in the tree.
 func (t *Tree) find(path znode.Path) *Znode { return &t.Znodes[t.index[path]] }
 
-// sequenceDigits is the length of the number that a sequential create appends.
-const sequenceDigits = 10
+// SequenceDigits is the length of the number that a sequential create appends.
+const SequenceDigits = 10
+
+// CounterAbove returns the sequence number that follows the zero-padded suffix of a name, or 0 if the name has none. Other digits
+// are more likely a timestamp or an ID.
+func CounterAbove(name string) uint64 {
+	suffix := name[max(0, len(name)-SequenceDigits):]
+	if !znode.IsNumber(suffix) || suffix[0] != '0' {
+		return 0
+	}
+	number, _ := strconv.ParseUint(suffix, 10, 64)
+	return number + 1
+}
 
 // Counters returns the next free sequence number of each znode whose children have zero-padded suffixes. With a lower
 // counter, a new sequential child would collide with those children or overtake them.
 func (t *Tree) Counters() map[znode.Path]uint64 {
 	counters := make(map[znode.Path]uint64)
 	for _, z := range t.Znodes[1:] {
-		name := z.Path.Name()
-		suffix := name[max(0, len(name)-sequenceDigits):]
-		if suffix[0] == '0' && znode.IsNumber(suffix) {
-			number, _ := strconv.ParseUint(suffix, 10, 64)
-			counters[z.Path.Parent()] = max(counters[z.Path.Parent()], number+1)
+		if counter := CounterAbove(z.Path.Name()); counter > 0 {
+			counters[z.Path.Parent()] = max(counters[z.Path.Parent()], counter)
 		}
 	}
 	return counters

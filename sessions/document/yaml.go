@@ -82,6 +82,10 @@ func (e *yamlEncoder) encode(znodes []Entry) ([]byte, error) {
 	for i := 0; i < len(znodes) && !e.out.overflowed(); i++ {
 		z := znodes[i]
 		level := z.Path.Depth() - znodes[0].Path.Depth()
+		// The previous entry is the parent or one of its descendants.
+		if i > 0 && (level < 1 || !z.Path.Parent().Covers(znodes[i-1].Path) || level > len(hasData)) {
+			return nil, errOrphan(z)
+		}
 		hasData = append(hasData[:level], z.Data != "")
 		hasChildren := i+1 < len(znodes) && znodes[i+1].Path.Depth() > z.Path.Depth()
 		switch {
