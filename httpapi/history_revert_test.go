@@ -122,6 +122,18 @@ func TestARevertTellsNullFromEmptyData(t *testing.T) {
 	}
 }
 
+// The name of the item is not zero-padded, so only the earlier versions of its parent show that it has a sequence number.
+func TestARevertOfOneItemRaisesTheCounterOfARecreatedParent(t *testing.T) {
+	const item = "/q/n-2000000000"
+	s := startWithHistory(t)
+	s.apply(znode.PutOp(znode.MustPath("/q"), ""), znode.RaiseOp(znode.MustPath("/q"), 2_000_000_000), znode.PutOp(znode.MustPath(item), ""))
+	s.playHistory(item+" /q", "/q=")
+	s.wantRevert(item+"?to=1", "[{create "+item+"}] []")
+	if next := read[wire.Written](s.do("POST /v1/znodes/q/n-?mode=persistent_sequential").is(201)).Path; next <= item {
+		t.Errorf("the next sequential name is %s, want one after %s", next, item)
+	}
+}
+
 func TestARevertIsAtomicUpTo4MiB(t *testing.T) {
 	data := strings.Repeat("x", 1<<20)
 	for mebibytes, want := range map[int]int{4: 1, 5: 2} {

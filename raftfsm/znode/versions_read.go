@@ -116,6 +116,14 @@ func (t Timeline) Born() Zxid {
 // LastForgottenChild returns the zxid of the newest deletion of a child that has been evicted, or 0.
 func (t Timeline) LastForgottenChild() Zxid { return t.latest.trail().forgot.Zxid }
 
+// KnowsChildren reports whether every child that the path had at the zxid z still has a timeline that reaches back to z. The
+// timeline itself must have been born by then.
+func (s *State) KnowsChildren(t Timeline, z Zxid) bool {
+	r := pastReader{state: s, at: AtZxid(z)}
+	r.requireChildrenIfExisted(t)
+	return !r.failed
+}
+
 // HadChildren reports whether a znode at this path may ever have had a child. It lets a walk skip most leaves.
 func (t Timeline) HadChildren() bool { return t.Len() > 1 || t.latest.nextNumber() > 0 }
 
@@ -264,6 +272,13 @@ func (r *pastReader) requireChildren(t Timeline) {
 	}
 }
 
+// requireChildrenIfExisted is like requireChildren, but accepts a znode that is known to have been deleted in the state.
+func (r *pastReader) requireChildrenIfExisted(t Timeline) {
+	if i := r.search(t); i < 0 || !t.Change(i).Deleted {
+		r.requireChildren(t)
+	}
+}
+
 func (r *pastReader) read(p Path) {
 	s := r.state
 	if !s.Versions.Enabled() {
@@ -283,9 +298,7 @@ func (r *pastReader) read(p Path) {
 	for {
 		p = p.Parent()
 		if t, ok := s.Timeline(p); ok && r.covers(t) { // This is always true for the root.
-			if i := r.search(t); i < 0 || !t.Change(i).Deleted {
-				r.requireChildren(t)
-			}
+			r.requireChildrenIfExisted(t)
 			if remembered && r.tolerate(top.Path(), VersionGap) {
 				r.visit(top, r.scope.Depth, false)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 // MaxRevertChanges limits the changes of one revert.
@@ -54,7 +55,7 @@ const (
 	UnknownVersion SkipReason = "unknown_version"
 	// UnknownChildren means that the history has forgotten some deleted children of the znode.
 	UnknownChildren SkipReason = "unknown_children"
-	// HasChildren means that the undone transaction created the znode, but not all of its children are deleted.
+	// HasChildren means that the undone transaction created or replaced the znode, but its children keep it from being deleted.
 	HasChildren SkipReason = "has_children"
 )
 
@@ -155,6 +156,7 @@ type revertPlanner struct {
 	now, past View
 	gaps      map[znode.Path]znode.Gap // the unknown parts of past
 	plan      *Revert
+	counted   map[znode.Path]bool // the parents whose counters opsToRaiseParent has considered
 }
 
 func (p *revertPlanner) skip(path znode.Path, reason SkipReason) {
@@ -238,14 +240,56 @@ func (p *revertPlanner) opsToRestore(old, parent *znode.Znode) (ops []znode.Op, 
 		ops, err = p.opsToUpdate(current, old)
 		created = current.Created()
 	} else {
-		ops = []znode.Op{{Kind: znode.Create, Path: path, Data: old.Data(), Null: old.Null(), Type: old.Type(), Mode: old.Mode(), TTL: old.TTL(), ACL: old.ACL()}}
+		ops = append([]znode.Op{recreateOp(old, old.ACL())}, p.opsToRaiseParent(old, parent)...)
 		err = p.require(path, parent, acl.Create)
 	}
 	// Without its counter, the znode would give new sequential children the names of restored ones.
-	if old.Created() > created && p.now.Can(old, acl.Create) {
-		ops = append(ops, znode.RaiseOp(path, min(old.Created(), znode.MaxCreated)))
+	if old.Created() > created {
+		ops = append(ops, p.opsToRaise(old, old.Created())...)
 	}
 	return ops, err
+}
+
+func recreateOp(old *znode.Znode, l acl.List) znode.Op {
+	return znode.Op{Kind: znode.Create, Path: old.Path(), Data: old.Data(), Null: old.Null(), Type: old.Type(), Mode: old.Mode(), TTL: old.TTL(), ACL: l}
+}
+
+// opsToRaise returns the op that raises the counter of n, unless the caller may not create its children.
+func (p *revertPlanner) opsToRaise(n *znode.Znode, counter uint64) []znode.Op {
+	if !p.now.Can(n, acl.Create) {
+		return nil
+	}
+	return []znode.Op{znode.RaiseOp(n.Path(), min(counter, znode.MaxCreated))}
+}
+
+// opsToRaiseParent returns the op that keeps restored sequential children below the counter of a parent that has been deleted
+// since they were created. One op serves all the children. The counter comes from the parent's earlier versions and, because
+// those may have been evicted, from the names of its deleted children.
+func (p *revertPlanner) opsToRaiseParent(child, parent *znode.Znode) []znode.Op {
+	state, path := p.now.state, parent.Path()
+	current := state.Tree.Get(path)
+	name := child.Name()
+	endsInNumber := znode.IsNumber(name[max(0, len(name)-document.SequenceDigits):])
+	if p.counted[path] || !endsInNumber || current != nil && current.Czxid() <= child.Czxid() {
+		return nil
+	}
+	if p.counted == nil {
+		p.counted = make(map[znode.Path]bool)
+	}
+	p.counted[path] = true
+	var counter uint64
+	if t, ok := state.Timeline(path); ok {
+		for i := range t.Len() {
+			counter = max(counter, t.Change(i).Znode.Created())
+		}
+	}
+	for sibling := range state.DeletedChildren(path) {
+		counter = max(counter, document.CounterAbove(sibling.Path().Name()))
+	}
+	if counter <= parent.Created() {
+		return nil
+	}
+	return p.opsToRaise(parent, counter)
 }
 
 func (p *revertPlanner) opsToUpdate(current, old *znode.Znode) (ops []znode.Op, err error) {

@@ -11,13 +11,66 @@ import (
 // the history of the znodes that the transaction wrote.
 //
 // It compares values and not versions, so that several transactions can be undone from the newest to the oldest.
+//
+// A timeline that begins at or after the transaction does not prove that its path was unused before, because an earlier znode
+// may have been evicted. The planner refuses a gap in which the transaction is known to have written, or that decides whether
+// a znode must be deleted. It only warns of any other gap, since every subtree with a busy queue has some.
 type undoPlanner struct {
 	*revertPlanner
-	found    bool         // whether the transaction wrote a znode in the scope
-	restores [][]znode.Op // the ops of each znode that is not deleted, parents first
+	events   *transactionEvents // nil if they have been evicted
+	found    bool               // whether the transaction wrote a znode in the scope
+	restores [][]znode.Op       // the ops of each znode that is not deleted, parents first
 	// undone is the conflict of a znode that already has its earlier value. It is ignored if all of them do, so that an
 	// undo can be repeated after an unknown outcome.
 	undone error
+}
+
+// transactionEvents summarizes the events of the undone transaction in the scope. They name every znode that it wrote, and are
+// evicted independently of the versions, so they usually tell whether a gap in the timelines matters.
+type transactionEvents struct {
+	written, deleted map[znode.Path]bool
+	// lostBelow holds the nearest remembered ancestor of each deleted znode whose earlier life is in no timeline. Such a znode
+	// has been forgotten, unless it was ephemeral or was created by the same transaction.
+	lostBelow map[znode.Path]bool
+}
+
+// readEvents returns the events of the transaction, or nil if the state no longer has them.
+func (p *undoPlanner) readEvents() *transactionEvents {
+	records, retained := p.now.state.History.After(p.To.Zxid)
+	if !retained {
+		return nil
+	}
+	for record := range records {
+		if record.Zxid != p.Transaction {
+			break
+		}
+		events := &transactionEvents{written: map[znode.Path]bool{}, deleted: map[znode.Path]bool{}, lostBelow: map[znode.Path]bool{}}
+		for _, e := range record.Events {
+			if e.Type == znode.NodeChildrenChanged || e.Type == znode.SessionEnded || e.Cause != 0 || !p.Path.Covers(e.Path) {
+				continue
+			}
+			events.written[e.Path] = true
+			if e.Type != znode.NodeDeleted {
+				continue
+			}
+			events.deleted[e.Path] = true
+			if remembered := p.nearestRemembered(e.Path); remembered != e.Path {
+				events.lostBelow[remembered] = true
+			}
+		}
+		return events
+	}
+	return nil
+}
+
+// nearestRemembered returns path or its nearest ancestor whose timeline began before the transaction.
+func (p *undoPlanner) nearestRemembered(path znode.Path) znode.Path {
+	for ; !path.IsRoot(); path = path.Parent() {
+		if t, ok := p.now.state.Timeline(path); ok && t.Born() < p.Transaction {
+			break
+		}
+	}
+	return path
 }
 
 func (p *undoPlanner) planUndo() error {
@@ -26,7 +79,10 @@ func (p *undoPlanner) planUndo() error {
 		return err
 	}
 	if t, ok := state.Timeline(p.Path); ok && state.Versions.Enabled() && p.Transaction > state.Versions.Since().Zxid {
-		if _, err := p.visit(t, state.Tree.Get(p.Path.Parent()), nil); err != nil {
+		p.events = p.readEvents()
+		above := ancestry{parent: state.Tree.Get(p.Path.Parent())}
+		above.hasGap = p.mayBeForgotten(t, p.To.Zxid) || p.mayBeForgotten(t, p.Transaction)
+		if _, err := p.visit(t, above); err != nil {
 			return err
 		}
 	}
@@ -54,11 +110,30 @@ func (p *undoPlanner) planUndo() error {
 	return p.service.CheckTxnSize(new(znode.SizeOf(p.plan.Transactions[0])), true)
 }
 
-// visit plans the undo at and below t, and reports whether it deletes the znode of t. parent is the parent as the undo
-// leaves it, or nil. denied is the error for an ancestor that the caller may not read. Such a subtree is not mentioned
-// unless the transaction wrote to it.
-func (p *undoPlanner) visit(t znode.Timeline, parent *znode.Znode, denied error) (deleted bool, err error) {
+// mayBeForgotten reports whether the path of t may have had a znode at the zxid z that t does not show.
+func (p *undoPlanner) mayBeForgotten(t znode.Timeline, z znode.Zxid) bool {
+	if t.Born() <= z {
+		return false
+	}
+	_, err := p.now.state.Past(t.Path(), znode.AtZxid(z), znode.Scope{})
+	return err != nil
+}
+
+// ancestry is what the undo of a znode needs to know about its ancestors.
+type ancestry struct {
+	// parent is the parent as the undo leaves it, or nil.
+	parent *znode.Znode
+	// denied is the error for an ancestor that the caller may not read. Such a subtree is not mentioned unless the transaction
+	// wrote to it.
+	denied error
+	// hasGap means that the history may have forgotten children that the parent had just before the transaction.
+	hasGap bool
+}
+
+// visit plans the undo at and below t, and reports whether it deletes the znode of t.
+func (p *undoPlanner) visit(t znode.Timeline, above ancestry) (deleted bool, err error) {
 	path, tree := t.Path(), p.now.state.Tree
+	denied := above.denied
 	before, after := t.Search(p.To), t.Search(znode.AtZxid(p.Transaction))
 	for _, i := range []int{t.Len() - 1, before, after} {
 		if i >= 0 && denied == nil {
@@ -67,27 +142,37 @@ func (p *undoPlanner) visit(t znode.Timeline, parent *znode.Znode, denied error)
 	}
 	current := tree.Get(path)
 	target := current
-	written := before != after || t.Born() == p.Transaction
-	lostChild := p.Recursive && t.LastForgottenChild() == p.Transaction
+	isRemembered := t.Born() < p.Transaction
+	hadPredecessor := !isRemembered && above.hasGap && p.mayHaveHadPredecessor(t)
+	hasGap := hadPredecessor || isRemembered && !p.now.state.KnowsChildren(t, p.To.Zxid)
+	isForgottenTop := hadPredecessor && path == p.Path // No parent in the scope reports this gap.
+	written := before != after || t.Born() == p.Transaction || isForgottenTop ||
+		isRemembered && after < 0 && p.events != nil && p.events.written[path]
+	lostChild := p.Recursive && (t.LastForgottenChild() == p.Transaction || hasGap && p.mayHaveDeletedChildren(t, before, after))
 	p.found = p.found || written || lostChild
 	switch {
 	case denied != nil && (written || lostChild):
 		return false, denied
 	case lostChild && !p.Partial:
 		return false, p.expired("a deleted child of ", path)
+	case written && (hadPredecessor || isRemembered && before < 0 || before >= 0 && t.Change(before).Erased):
+		if !p.Partial {
+			return false, p.expired("the earlier value of ", path)
+		}
+		p.skip(path, UnknownVersion)
 	case written:
-		if target, err = p.undoWrite(t, before, after, parent); err != nil {
+		if target, err = p.undoWrite(t, before, after, above.parent); err != nil {
 			return false, err
 		}
-	case denied == nil && after < 0 && t.Born() < p.Transaction:
+	case denied == nil && after < 0 && isRemembered:
 		p.skip(path, UnknownVersion)
 	}
 	deletedChildren := 0
-	if p.Recursive && denied == nil && t.Born() < p.Transaction && t.LastForgottenChild() >= p.Transaction {
+	if p.Recursive && denied == nil && (isRemembered && t.LastForgottenChild() >= p.Transaction || isForgottenTop) {
 		p.skip(path, UnknownChildren)
 	}
-	if p.Recursive && t.HadChildren() {
-		if deletedChildren, err = p.visitChildren(path, target, denied); err != nil {
+	if p.Recursive && (t.HadChildren() || hasGap) {
+		if deletedChildren, err = p.visitChildren(path, ancestry{target, denied, hasGap}); err != nil {
 			return false, err
 		}
 	}
@@ -101,9 +186,25 @@ func (p *undoPlanner) visit(t znode.Timeline, parent *znode.Znode, denied error)
 	return true, p.delete(current, tree.Get(path.Parent()))
 }
 
-func (p *undoPlanner) visitChildren(path znode.Path, parent *znode.Znode, denied error) (deleted int, _ error) {
+// mayHaveHadPredecessor reports whether a forgotten znode may have been at the path of t just before the transaction. t must have
+// been born at or after the transaction, below a parent with a gap.
+func (p *undoPlanner) mayHaveHadPredecessor(t znode.Timeline) bool {
+	return t.Born() > p.Transaction || p.events == nil || p.events.deleted[t.Path()]
+}
+
+// mayHaveDeletedChildren reports whether there is evidence that the transaction deleted some of the forgotten descendants of t.
+// Without its events, the only evidence is that it deleted the znode of t itself.
+func (p *undoPlanner) mayHaveDeletedChildren(t znode.Timeline, before, after int) bool {
+	if p.events != nil {
+		return p.events.lostBelow[t.Path()]
+	}
+	old, written := versionOf(t, before), versionOf(t, after)
+	return old != nil && (written == nil || written.Czxid() != old.Czxid())
+}
+
+func (p *undoPlanner) visitChildren(path znode.Path, above ancestry) (deleted int, _ error) {
 	for child := range p.now.state.ChildTimelines(path) {
-		gone, err := p.visit(child, parent, denied)
+		gone, err := p.visit(child, above)
 		if err != nil {
 			return 0, err
 		}
@@ -114,26 +215,29 @@ func (p *undoPlanner) visitChildren(path znode.Path, parent *znode.Znode, denied
 	return deleted, nil
 }
 
-// undoWrite handles a znode that the transaction wrote. before and after are the indexes of its versions in t, or -1. It
-// returns the znode as the undo leaves it. If that is nil, deleting the current znode is left to the caller.
+// undoWrite handles a znode that the transaction wrote, and whose earlier state is known. before and after are the indexes of its
+// versions in t, or -1. It returns the znode as the undo leaves it. If that is nil, deleting the current znode is left to the caller.
 func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *znode.Znode) (*znode.Znode, error) {
 	path := t.Path()
 	current := p.now.state.Tree.Get(path)
 	switch {
-	case before < 0 && t.Born() < p.Transaction, before >= 0 && t.Change(before).Erased:
-		if !p.Partial {
-			return nil, p.expired("the earlier value of ", path)
-		}
-		p.skip(path, UnknownVersion)
-		return current, nil
 	case before >= 0 && !p.now.mayReadVersion(p.now.state, path, p.To):
 		return nil, p.now.deniedByFormerPolicy(path)
 	case after < 0:
 		return nil, p.changedSince(t, p.Transaction)
 	}
 	old, written := versionOf(t, before), versionOf(t, after)
-	withACL := old != nil && written != nil && old.ACL() != written.ACL()
+	withACL := old != nil && (written == nil || old.ACL() != written.ACL())
 	erased := t.Change(after).Erased
+	if old != nil && written != nil && !sameKind(old, written) && !sameKind(old, current) {
+		switch {
+		case erased || !sameKind(current, written) || !sameValue(current, written, withACL):
+			return nil, p.changedSince(t, p.Transaction)
+		case current.NumChildren() == 0:
+			return p.replace(current, old, parent, withACL)
+		}
+		p.skip(path, HasChildren)
+	}
 	switch {
 	case !erased && sameValue(old, written, withACL):
 		return current, nil
@@ -141,7 +245,7 @@ func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *zno
 		return nil, p.conflict(znode.NodeExists, path, "is now an ephemeral znode")
 	case written == nil && sameBytes(current, old, true) && old.Data() == "":
 		// An application recreates the parent of its locks or items on demand. Only the counter is left to restore.
-	case sameValue(current, old, withACL):
+	case sameValue(current, old, withACL) && (written != nil || sameKind(current, old)):
 		p.undone = p.changedSince(t, p.Transaction)
 		return current, nil
 	case erased || !sameValue(current, written, withACL):
@@ -159,6 +263,25 @@ func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *zno
 	return old, err
 }
 
+// replace plans to delete current and to create old in its place, which is the only way to restore a mode or a TTL. It returns
+// the znode whose ACL the new one gets.
+func (p *undoPlanner) replace(current, old, parent *znode.Znode, withACL bool) (*znode.Znode, error) {
+	path := current.Path()
+	if err := p.delete(current, p.now.state.Tree.Get(path.Parent())); err != nil {
+		return nil, err
+	}
+	target := current
+	if withACL {
+		target = old
+	}
+	ops := []znode.Op{recreateOp(old, target.ACL())}
+	if counter := max(old.Created(), current.Created()); counter > 0 {
+		ops = append(ops, p.opsToRaise(target, counter)...)
+	}
+	p.restores = append(p.restores, ops)
+	return target, p.require(path, parent, acl.Create)
+}
+
 // expired returns the error for a version that the undo needs. The subject is followed by path.
 func (p *undoPlanner) expired(subject string, path znode.Path) error {
 	detail := fmt.Sprintf("transaction %d cannot be undone, because the history no longer has %s%s", p.Transaction, subject, path)
@@ -171,6 +294,11 @@ func versionOf(t znode.Timeline, i int) *znode.Znode {
 		return nil
 	}
 	return t.Change(i).Znode
+}
+
+// sameKind reports whether a and b both exist, and have the same mode and TTL.
+func sameKind(a, b *znode.Znode) bool {
+	return a != nil && b != nil && a.Mode() == b.Mode() && a.TTL() == b.TTL()
 }
 
 // sameValue is like sameBytes, but also compares the types.

@@ -1,0 +1,316 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+// undoScene is a machine with a history, on which reverts are planned and applied without a cluster.
+type undoScene struct {
+	*znode.Machine
+	t *testing.T
+	// withoutEvents hides the events from the planner, as if they had been evicted.
+	withoutEvents bool
+}
+
+const largeHistory = 32 << 20
+
+func newUndoScene(t *testing.T, historyBytes int64) *undoScene {
+	s := &undoScene{Machine: znode.NewMachine(), t: t}
+	s.SetRules(znode.NewestRules)
+	s.SetSettings(znode.Settings{HistoryBytes: historyBytes})
+	return s
+}
+
+// parseOps turns words into ops: PATH=DATA is a put, +PATH=DATA creates a znode with a TTL, and PATH is a recursive delete.
+func parseOps(words string) (ops []znode.Op) {
+	for word := range strings.FieldsSeq(words) {
+		name, data, hasData := strings.Cut(word, "=")
+		path := znode.MustPath(strings.TrimPrefix(name, "+"))
+		switch {
+		case name[0] == '+':
+			ops = append(ops, znode.Op{Kind: znode.Create, Path: path, Data: data, Mode: znode.PersistentWithTTL, TTL: 3_600_000})
+		case hasData:
+			put := znode.PutOp(path, data)
+			put.Parents = true
+			ops = append(ops, put)
+		default:
+			ops = append(ops, znode.Op{Kind: znode.Delete, Path: path, Recursive: true})
+		}
+	}
+	return ops
+}
+
+// play performs steps, each of which is the words of a transaction, or "evict", which evicts all previous versions.
+func (s *undoScene) play(steps ...string) {
+	s.t.Helper()
+	for _, step := range steps {
+		if step == "evict" {
+			s.SetSettings(znode.Settings{HistoryBytes: 1})
+			s.SetSettings(znode.Settings{HistoryBytes: largeHistory})
+		} else if r := s.Apply(&znode.Txn{Ops: parseOps(step)}); r.Code != znode.OK {
+			s.t.Fatalf("the transaction %q returned %v, want ok", step, r.Code)
+		}
+	}
+}
+
+// undo plans the undo of a transaction, and applies it unless it is refused.
+func (s *undoScene) undo(r RevertRequest) (*Revert, error) {
+	s.t.Helper()
+	state := *s.State()
+	if s.withoutEvents {
+		state.History = znode.History{}
+	}
+	r.To = znode.AtZxid(r.Transaction - 1)
+	p := revertPlanner{RevertRequest: r, service: &Service{settings: Settings{}.withDefaults()}, now: newView(&state, &Caller{}), plan: &Revert{}}
+	if err := (&undoPlanner{revertPlanner: &p}).planUndo(); err != nil {
+		return nil, err
+	}
+	for _, ops := range p.plan.Transactions {
+		if res := s.Apply(&znode.Txn{Ops: ops}); res.Code != znode.OK {
+			s.t.Fatalf("the undo %+v returned %v for the ops %+v, want ok", r, res.Code, ops)
+		}
+	}
+	return p.plan, nil
+}
+
+// modelZnode is the part of a znode that an undo restores. The zero value is a missing znode.
+type modelZnode struct {
+	exists bool
+	data   string
+	ttl    int64
+	acl    acl.List
+}
+
+func (s *undoScene) model() map[znode.Path]modelZnode {
+	znodes := make(map[znode.Path]modelZnode)
+	for n := range s.State().Tree.All() {
+		znodes[n.Path()] = modelZnode{true, n.Data(), n.TTL(), n.ACL()}
+	}
+	return znodes
+}
+
+// words returns the tree in the notation of parseOps.
+func (s *undoScene) words() string {
+	var words []string
+	for n := range s.State().Tree.All() {
+		word := n.Path().String() + "=" + n.Data()
+		if n.TTL() > 0 {
+			word = "+" + word
+		}
+		words = append(words, word)
+	}
+	return strings.Join(words[1:], " ")
+}
+
+// Each case undoes the second transaction. The outcome is an error code, or else the tree and the skipped znodes.
+func TestUndoIsExactOrSaysThatItIsNot(t *testing.T) {
+	const expired = string(HistoryExpired)
+	for _, tt := range []struct {
+		name, path string
+		steps      []string
+		// wantWithoutEvents is empty if it equals want.
+		want, wantWithoutEvents, wantPartial string
+	}{
+		{
+			name: "a forgotten subtree whose top has returned", path: "/a", steps: []string{"/a=1 /a/b=1", "/a", "evict", "/a/new="},
+			want: expired, wantPartial: "/a= /a/new= [{/a unknown_version} {/a unknown_children}]",
+		},
+		{
+			name: "a deleted key that was forgotten before a later one", path: "/a", steps: []string{"/a/b=1 /a/c=1", "/a/b /a/d=1", "/a/c", "evict"},
+			want: expired, wantPartial: "/a= [{/a unknown_children}]",
+		},
+		{
+			name: "a replaced top", path: "/a", steps: []string{"/a=old", "/a /a=new", "evict"},
+			want: expired, wantPartial: "/a=new [{/a unknown_version} {/a unknown_children}]",
+		},
+		{
+			name: "a replaced key beside a later deletion", path: "/a", steps: []string{"/a/b=old /a/c=", "/a/b /a/b=new", "/a/c", "evict"},
+			want: expired, wantPartial: "/a= /a/b=new [{/a unknown_children} {/a/b unknown_version}]",
+		},
+		{
+			name: "a new key beside a later deletion", path: "/a", steps: []string{"/a/c=", "/a/b=new", "/a/c", "evict"},
+			want: "/a= [{/a unknown_children}]", wantWithoutEvents: expired,
+		},
+		{
+			name: "a new top beside a later deletion", path: "/a", steps: []string{"/c=", "/a/b=new", "/c", "evict"},
+			want: " []", wantWithoutEvents: expired,
+		},
+		{
+			name: "a busy key", path: "/a", steps: []string{"/a/busy=1", "/a/busy=2 /a/b=", "/a/busy=3", "evict"},
+			want: expired, wantWithoutEvents: "/a= /a/busy=3 [{/a/busy unknown_version}]",
+		},
+		{name: "a removed TTL", path: "/a", steps: []string{"+/a=old", "/a /a=new"}, want: "+/a=old []"},
+		{name: "only a new TTL", path: "/a", steps: []string{"/a=1 /a/b=1", "/a +/a=1"}, want: "/a=1 /a/b=1 []"},
+		{name: "a new TTL and later children", path: "/a", steps: []string{"/a=1", "/a +/a=2", "/a/b="}, want: "+/a=1 /a/b= [{/a has_children}]"},
+		{name: "a new TTL and a later value", path: "/a", steps: []string{"/a=1", "/a +/a=1", "/a=2"}, want: "bad_version"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			check := func(withoutEvents, partial bool, want string) {
+				t.Helper()
+				s := newUndoScene(t, largeHistory)
+				s.withoutEvents = withoutEvents
+				s.play(tt.steps...)
+				var got string
+				if plan, err := s.undo(RevertRequest{Path: znode.MustPath(tt.path), Transaction: 2, Recursive: true, Partial: partial}); err != nil {
+					got = string(ErrorOf(err).Code)
+				} else {
+					got = fmt.Sprint(s.words(), " ", plan.Skipped)
+				}
+				if got != want {
+					t.Errorf("the undo (without events: %t, partial: %t) gives %q, want %q", withoutEvents, partial, got, want)
+				}
+			}
+			check(false, false, tt.want)
+			check(true, false, cmp.Or(tt.wantWithoutEvents, tt.want))
+			if tt.wantPartial != "" {
+				check(false, true, tt.wantPartial)
+			}
+		})
+	}
+}
+
+func TestUndoKeepsRestoredItemsBelowTheCounter(t *testing.T) {
+	const items = "/q/n-0000000005=a /q/n-0000000007=b"
+	for name, tt := range map[string]struct {
+		path  string
+		steps []string
+	}{
+		"a recreated parent":       {"/q", []string{items, "/q/n-0000000005 /q/n-0000000007", "/q", "/q="}},
+		"a parent above the scope": {"/q/n-0000000007", []string{items, "/q/n-0000000005 /q/n-0000000007", "/q", "/q="}},
+		"a replaced parent":        {"/q", []string{items, "/q /q="}},
+	} {
+		s := newUndoScene(t, largeHistory)
+		s.play(tt.steps...)
+		if _, err := s.undo(RevertRequest{Path: znode.MustPath(tt.path), Transaction: 2, Recursive: true}); err != nil {
+			t.Fatalf("%s: the undo returned %v, want nil", name, err)
+		}
+		if next := s.State().Tree.Get(znode.MustPath("/q")).Created(); next <= 7 {
+			t.Errorf("%s: the next number is %d, want one above 7", name, next)
+		}
+	}
+}
+
+func randomUndoPath(rng *rand.Rand) znode.Path {
+	path := znode.Root
+	for range 1 + rng.IntN(3) {
+		path = path.Child([]string{"a", "b", "c"}[rng.IntN(3)])
+	}
+	return path
+}
+
+// randomUndoOps returns a transaction that may fail. Its values differ in size, so that the history evicts them unevenly.
+func randomUndoOps(rng *rand.Rand) (ops []znode.Op) {
+	for range 1 + rng.IntN(3) {
+		path := randomUndoPath(rng)
+		data := strings.Repeat(fmt.Sprint(rng.IntN(3)), []int{0, 1, 1, 400}[rng.IntN(4)])
+		forms := []string{"%s=%s", "%s=%s", "%s=%s", "%[1]s", "%[1]s", "%s %[1]s=%s", "%s +%[1]s=%s"}
+		if choice := rng.IntN(len(forms) + 1); choice < len(forms) {
+			ops = append(ops, parseOps(fmt.Sprintf(forms[choice], path, data))...)
+		} else {
+			ops = append(ops, znode.SetACLOp(path, permissiveACL(fmt.Sprint("user", rng.IntN(2)))))
+		}
+	}
+	return ops
+}
+
+// permissiveACL returns an ACL that allows everything, and differs for each name.
+func permissiveACL(name string) acl.List {
+	l, _ := acl.NewList([]acl.Entry{
+		{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.All},
+		{ID: acl.ID{Scheme: acl.User, Name: name}, Perms: acl.Read},
+	})
+	return l
+}
+
+// undoneZnode is the naive model of an undo: the parts that the transaction changed return to their earlier state.
+func undoneZnode(before, after, current modelZnode) modelZnode {
+	switch {
+	case before == after:
+		return current
+	case !before.exists || !current.exists:
+		return before
+	}
+	want := current
+	if !after.exists || before.data != after.data {
+		want.data = before.data
+	}
+	if !after.exists || before.acl != after.acl {
+		want.acl = before.acl
+	}
+	isRecreatedParent := !after.exists && before.data == ""
+	if !isRecreatedParent && (!after.exists || before.ttl != after.ttl) {
+		want.ttl = before.ttl
+	}
+	return want
+}
+
+// An undo that succeeds gives every znode the state that the model predicts, except at and below the znodes of which it warns.
+// The small histories evict constantly. With the large one, no undo may lack a version.
+func TestRandomUndosAreExactOrRefuseOrWarn(t *testing.T) {
+	var exact, expired, warned int
+	seeds := tier.Seeds(t, 100)
+	for _, seed := range seeds {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		budget := []int64{4 << 10, 8 << 10, 16 << 10, largeHistory}[seed%4]
+		s := newUndoScene(t, budget)
+		s.withoutEvents = rng.IntN(2) == 0
+		states := []map[znode.Path]modelZnode{s.model()} // by zxid
+		for range 150 {
+			if int(s.State().Zxid) == len(states) {
+				states = append(states, s.model())
+			}
+			last := len(states) - 1
+			if last == 0 || rng.IntN(2) == 0 {
+				s.Apply(&znode.Txn{Ops: randomUndoOps(rng)})
+				continue
+			}
+			z := last - rng.IntN(min(last, 6))
+			r := RevertRequest{Path: randomUndoPath(rng).Parent(), Transaction: znode.Zxid(z), Recursive: rng.IntN(4) > 0, Partial: rng.IntN(4) == 0}
+			plan, err := s.undo(r)
+			isGap := func(skipped Skipped) bool { return skipped.Reason != HasChildren }
+			hasExpired := err != nil && ErrorOf(err).Code == HistoryExpired
+			switch {
+			case budget == largeHistory && (hasExpired || err == nil && slices.ContainsFunc(plan.Skipped, isGap)):
+				t.Fatalf("seed %d: the undo %+v returned %+v, %v, want no gap in a history that has evicted nothing", seed, r, plan, err)
+			case hasExpired:
+				expired++
+				continue
+			case err != nil:
+				continue
+			case len(plan.Skipped) > 0:
+				warned++
+			default:
+				exact++
+			}
+			got := s.model()
+			for _, state := range []map[znode.Path]modelZnode{got, states[z-1], states[last]} {
+				for path := range state {
+					want := states[last][path]
+					if path == r.Path || r.Recursive && r.Path.Covers(path) {
+						want = undoneZnode(states[z-1][path], states[z][path], want)
+					}
+					isExcused := slices.ContainsFunc(plan.Skipped, func(skipped Skipped) bool {
+						// A warning excuses a znode that is left as it is, but never one that is changed wrongly.
+						return skipped.Path.Covers(path) && (got[path] == states[last][path] || skipped.Reason == HasChildren)
+					})
+					if got[path] != want && !isExcused {
+						t.Fatalf("seed %d: after the undo %+v with the warnings %v, %s is %+.8v, want %+.8v", seed, r, plan.Skipped, path, got[path], want)
+					}
+				}
+			}
+		}
+	}
+	if len(seeds) >= 100 && min(exact, expired, warned) < len(seeds) {
+		t.Errorf("want at least %d undos with each outcome", len(seeds))
+	}
+	t.Logf("%d undos were exact, %d expired and %d warned", exact, expired, warned)
+}
