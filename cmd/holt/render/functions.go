@@ -1,9 +1,11 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -186,6 +188,33 @@ func (e *execution) readableSubtrees() []string {
 	return slices.DeleteFunc(e.used.watchOptions().Paths, func(p string) bool {
 		return e.used[p] < withChildren || !e.snap.hasSubtree(p)
 	})
+}
+
+// parentsInPartlyHiddenSubtrees returns the ancestors of the used znodes within the listed subtrees that are not among the
+// readable ones. If there are more than MaxPaths, it omits the deepest.
+func (e *execution) parentsInPartlyHiddenSubtrees(readable []string) []string {
+	partlyHidden := dependencies{}
+	for _, p := range e.used.watchOptions().Paths {
+		if _, isReadable := slices.BinarySearch(readable, p); e.used[p] >= withChildren && !isReadable {
+			partlyHidden.add(p, withChildren)
+		}
+	}
+	if len(partlyHidden) == 0 {
+		return nil
+	}
+	parents := map[string]bool{}
+	for p := range e.snap.znodes {
+		if !e.used.includes(p) {
+			continue
+		}
+		for ; partlyHidden.hasAncestor(p, withChildren) && !parents[path.Dir(p)]; p = path.Dir(p) {
+			parents[path.Dir(p)] = true
+		}
+	}
+	sorted := slices.SortedFunc(maps.Keys(parents), func(a, b string) int {
+		return cmp.Or(strings.Count(a, "/")-strings.Count(b, "/"), strings.Compare(a, b))
+	})
+	return sorted[:min(len(sorted), MaxPaths)]
 }
 
 // lookUp records a dependency on p and reports whether the znode exists. A znode that is known to be unreadable is an error.

@@ -40,6 +40,7 @@ type Template struct {
 
 	skipUnreadable bool     // as in the snapshot of the last execution
 	readable       []string // the listed paths whose whole subtrees were in that snapshot
+	parents        []string // in the other listed subtrees, the ancestors of the znodes that were used
 }
 
 // Result is a rendered template.
@@ -90,6 +91,7 @@ func (t *Template) Render(ctx context.Context, c *client.Client, consistency cli
 		}
 		t.used, t.zxid, t.skipUnreadable = e.used, r.snap.zxid, r.snap.skipUnreadable
 		t.readable = e.readableSubtrees()
+		t.parents = e.parentsInPartlyHiddenSubtrees(t.readable)
 		if failure != nil {
 			return nil, withPosition(failure)
 		}
@@ -138,9 +140,23 @@ func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptio
 			stop()
 		}
 	})
+	var deadline time.Time
+	var changeMu sync.Mutex // guards deadline
+	noteChange := func() {
+		changeMu.Lock()
+		defer changeMu.Unlock()
+		if deadline.IsZero() {
+			deadline = time.Now().Add(options.MaxDelay)
+		}
+		timer.Reset(min(options.Quiet, time.Until(deadline)))
+	}
+	accessWatcher.Go(func() {
+		if t.awaitHiddenDeletion(watching, c) {
+			noteChange()
+		}
+	})
 	watch := t.used.watchOptions()
 	watch.Since, watch.SkipUnreadable = &t.zxid, t.skipUnreadable
-	var deadline time.Time
 	for m, err := range c.Watch(watching, watch) {
 		if watching.Err() != nil {
 			break
@@ -152,10 +168,7 @@ func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptio
 			return err
 		}
 		if t.used.affectedBy(m) {
-			if deadline.IsZero() {
-				deadline = time.Now().Add(options.MaxDelay)
-			}
-			timer.Reset(min(options.Quiet, time.Until(deadline)))
+			noteChange()
 		}
 	}
 	return ctx.Err()
@@ -169,6 +182,20 @@ func (t *Template) awaitLostAccess(ctx context.Context, c *client.Client) bool {
 	}
 	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: t.readable, Recursive: true, Only: "data", Since: &t.zxid, Documents: true}) {
 		if errors.Is(err, client.NoAuth) || m.Kind == client.Reset {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitHiddenDeletion reports whether a znode may have been deleted after it became unreadable. It covers the subtrees that
+// awaitLostAccess cannot watch, because parts of them were unreadable from the start. Only the parent reports such a deletion.
+func (t *Template) awaitHiddenDeletion(ctx context.Context, c *client.Client) bool {
+	if len(t.parents) == 0 {
+		return false
+	}
+	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: t.parents, Only: "children", Since: &t.zxid}) {
+		if errors.Is(err, client.NoAuth) || m.Kind == client.Reset || len(m.Events) > 0 {
 			return true
 		}
 	}

@@ -215,6 +215,40 @@ func TestWaitNoticesAKeyThatBecomesUnreadable(t *testing.T) {
 	}
 }
 
+// Below a listed znode that has a secret, a watch hides the changes of a znode that has become unreadable. Wait still notices its
+// deletion, and ignores the children that the template does not use.
+func TestWaitNoticesTheDeletionOfAnUnreadableZnode(t *testing.T) {
+	for _, deleted := range []string{"/services/web", "/services/api/port"} {
+		s, c := newServer(t, "/services=", "/services/db=", "/services/db/password=", "/services/web=", "/services/api=", "/services/api/port=1")
+		entries, _ := client.ParseACL("auth::cdrwa")
+		hide := func(path string) {
+			if _, err := connect(t, s, "bob").SetACL(t.Context(), path, entries, client.Any()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		tmpl := mustParse(t, `{{ls "/services"}}{{get "/services/api/port" "none"}}`)
+		wait := func(limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			return tmpl.Wait(ctx, c, WaitOptions{})
+		}
+		hide("/services/db/password")
+		before := textOf(t, c, tmpl)
+		s.Apply(create("/services/db/lock="))
+		if wait(100*time.Millisecond) == nil {
+			t.Error("Wait reported a child that the template does not use")
+		}
+		hide(deleted)
+		s.Apply(znode.DeleteOp(znode.MustPath(deleted)))
+		if err := wait(20 * time.Second); err != nil {
+			t.Fatalf("Wait returned %v after the deletion of %s, want nil", err, deleted)
+		}
+		if after := textOf(t, c, tmpl); after == before || strings.HasPrefix(after, "error") {
+			t.Errorf("the text is %q after the deletion of %s, and was %q before; want a text without it", after, deleted, before)
+		}
+	}
+}
+
 // Wait returns for a change that affects what the last Render read, including the creation of a missing znode. It
 // ignores other changes, such as those of a znode that the template no longer reads or of a grandchild of a listed
 // znode.

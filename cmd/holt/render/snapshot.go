@@ -55,11 +55,14 @@ func (d dependencies) covers(p string, at depth) bool {
 	return d[p] >= min(at, withChildren) || d.hasAncestor(p, withChildren)
 }
 
+// includes reports whether the result of the template may depend on the znode at p.
+func (d dependencies) includes(p string) bool {
+	return d[p] >= znodeOnly || d[path.Dir(p)] >= withChildren || d.hasAncestor(p, withDescendants)
+}
+
 // affectedBy reports whether a message of a watch may change the result of the template.
 func (d dependencies) affectedBy(m client.Message) bool {
-	return m.Kind == client.Reset || slices.ContainsFunc(m.Events, func(e client.Event) bool {
-		return d[e.Path] >= znodeOnly || d[path.Dir(e.Path)] >= withChildren || d.hasAncestor(e.Path, withDescendants)
-	})
+	return m.Kind == client.Reset || slices.ContainsFunc(m.Events, func(e client.Event) bool { return d.includes(e.Path) })
 }
 
 // watchOptions returns a watch that includes all of d. It may include more, since recursion applies to all its paths.
