@@ -23,7 +23,7 @@ func skipTime(t *testing.T, c *harness.Cluster, d time.Duration) {
 	}
 }
 
-// All three members apply different data. holt doctor reports that no majority agrees, and the restore that it advises
+// All three members apply different data. holt doctor reports that no majority agrees, and the rebuild that it advises
 // repairs the cluster.
 func TestDoctorGuidesThroughDifferingStates(t *testing.T) {
 	tier.Long(t)
@@ -40,14 +40,25 @@ func TestDoctorGuidesThroughDifferingStates(t *testing.T) {
 	}
 
 	o.must(o.advised(f, "holt doctor --bundle") + "; tar xzOf holt-bundle.tar.gz | grep -a 'there is no majority'")
-	o.must(o.advised(f, "holt snapshot restore"))
+	if !strings.Contains(f.Action, "rebuild the cluster") {
+		t.Errorf("the advice is %q, want a rebuild", f.Action)
+	}
+	for _, m := range c.Members {
+		m.Kill()
+		m.Wipe()
+		m.Env["HOLT_AWAIT_DATA"] = "true"
+	}
+	for _, m := range c.Members {
+		m.Start()
+	}
+	o.awaitSuccess("holt snapshot restore FILE")
 	o.awaitCleared("digest")
 	c.Equal()
 	if got := o.must("holt get /a"); got != "before" {
-		t.Errorf("/a = %q after the restore, want the value in the backup", got)
+		t.Errorf("/a = %q after the rebuild, want the value in the backup", got)
 	}
 	if level := o.member.Sum(`holt_diagnosis_level\{check="digest"\}`); level != 0 {
-		t.Errorf("after the restore, holt_diagnosis_level of the digest check = %v, want 0", level)
+		t.Errorf("after the rebuild, holt_diagnosis_level of the digest check = %v, want 0", level)
 	}
 }
 

@@ -16,6 +16,9 @@ type check struct {
 	run  func(*Examination, *reporter)
 }
 
+// SkippedChecks is the name of the check that reports the checks which could not run.
+const SkippedChecks = "skipped_checks"
+
 // checks is in the order in which findings of equal severity are shown, causes before their effects.
 var checks = []check{
 	{"second_cluster", checkSecondCluster},
@@ -43,6 +46,7 @@ var checks = []check{
 	{"mixed_versions", checkVersions},
 	{"upgrade_held", checkUpgrade},
 	{"settings", checkSettings},
+	{SkippedChecks, checkCoverage},
 }
 
 // finding is a wire.Finding with the parts that are not always shown.
@@ -52,9 +56,14 @@ type finding struct {
 	subject string
 	// detail ends the summary for a caller who may learn of paths, clients and the values of settings.
 	detail string
-	// private hides the whole finding from any other caller.
-	private bool
+	// public, if not nil, replaces the text of the finding for any other caller. Findings that share one appear only once.
+	public *publicText
+	// accepted means that HOLT_ACCEPTED_FINDINGS has turned a warning into a note.
+	accepted bool
 }
+
+// publicText is the wording of a finding without its private subject.
+type publicText struct{ summary, action string }
 
 type findingKey struct{ check, member, subject string }
 
@@ -84,7 +93,7 @@ func (f *finding) advise(format string, args ...any) *finding {
 func (e *Examination) meaningfulChecks() []string {
 	switch cause := e.ownCause(); {
 	case cause == command.CauseSecondCluster:
-		return []string{"second_cluster"}
+		return []string{"second_cluster", SkippedChecks}
 	case cause == command.CauseOtherCluster:
 		return []string{"quorum"}
 	case cause == command.CauseLineageMismatch, e.Outside:
@@ -107,7 +116,7 @@ func examine(e *Examination) []finding {
 	for i, f := range r.findings {
 		if f.Severity == wire.Warning && slices.Contains(e.Accepted, f.Check) {
 			f.Severity = wire.Info
-			f.Action = "nothing, because HOLT_ACCEPTED_FINDINGS lists this check; otherwise " + f.Action
+			f.accepted = true
 		}
 		findings[i] = *f
 	}
@@ -117,14 +126,24 @@ func examine(e *Examination) []finding {
 // publish returns the findings as a caller may see them.
 func publish(findings []finding, detailed bool) []wire.Finding {
 	visible := []wire.Finding{}
+	shown := map[*publicText]bool{}
 	for _, f := range findings {
-		if detailed && f.detail != "" {
+		switch {
+		case detailed && f.detail != "":
 			f.Summary += ": " + f.detail
+		case detailed || f.public == nil:
+		case shown[f.public]:
+			continue
+		default:
+			shown[f.public] = true
+			f.Summary = f.public.summary
+			f.Action = f.public.action
+		}
+		if f.accepted {
+			f.Action = "nothing, because HOLT_ACCEPTED_FINDINGS lists this check; otherwise " + f.Action
 		}
 		f.Since = f.Since.UTC().Truncate(time.Second)
-		if detailed || !f.private {
-			visible = append(visible, f.Finding)
-		}
+		visible = append(visible, f.Finding)
 	}
 	return visible
 }

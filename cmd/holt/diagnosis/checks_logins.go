@@ -2,9 +2,11 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 )
 
 const (
@@ -19,7 +21,8 @@ const (
 	minFailingTime  = 30 * time.Second
 )
 
-// checkTokens reports the tokens in use that are as close to their end as a certificate that is reported.
+// checkTokens reports the tokens in use that are as close to their end as a certificate that is reported. A long-lived one
+// that has expired while in use stays reported until its account has a newer token, or until it counts as idle.
 func checkTokens(e *Examination, r *reporter) {
 	if e.State == nil {
 		return
@@ -35,12 +38,18 @@ func checkTokens(e *Examination, r *reporter) {
 			if life >= longTokenLife {
 				severity = wire.Warning
 			}
-			if !inUse || !expiresSoon || reported[severity] == maxTokenFindings {
+			hasSuccessor := slices.ContainsFunc(account.Tokens, func(other znode.Token) bool { return other.Created > t.Created })
+			hasLapsed := t.Expired(e.Now.UnixMilli()) && life >= longTokenLife && !hasSuccessor
+			if !inUse || !expiresSoon && !hasLapsed || reported[severity] == maxTokenFindings {
 				continue
 			}
 			reported[severity]++
 			f := r.add(severity, "", "a token that is in use expires in %s", roughly(left)).
 				advise("give its clients a new one from 'holt token create', and then revoke it with 'holt token revoke'")
+			if hasLapsed {
+				f.Summary = fmt.Sprintf("a token that was in use expired %s ago", roughly(-left))
+				f.advise("give its clients a new one from 'holt token create'")
+			}
 			f.subject = t.Hash.ID()
 			f.detail = fmt.Sprintf("token %s of user %q", t.Hash.ID(), account.Name)
 		}

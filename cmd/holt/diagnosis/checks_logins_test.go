@@ -10,8 +10,8 @@ import (
 )
 
 // A recently used token gives a token_expiry finding near its end: a warning for a 90-day token with 13 days left, and
-// an info for a one-hour token with 10 minutes left. Idle and expired tokens give none. Only the detailed findings name
-// the user.
+// an info for a one-hour token with 10 minutes left. The warning stays after the expiry. Idle tokens give none. Only the
+// detailed findings name the user.
 func TestTokensInUseAreReportedShortlyBeforeTheyExpire(t *testing.T) {
 	const day = 24 * time.Hour
 	super, err := acl.NewWho(acl.ID{Scheme: acl.Super})
@@ -25,7 +25,9 @@ func TestTokensInUseAreReportedShortlyBeforeTheyExpire(t *testing.T) {
 		{90 * day, 13 * day, time.Hour, "warning token_expiry"},
 		{90 * day, 15 * day, time.Hour, ""},
 		{90 * day, 13 * day, 2 * day, ""},
-		{90 * day, -time.Minute, time.Hour, ""},
+		{90 * day, -time.Minute, time.Hour, "warning token_expiry"},
+		{90 * day, -2 * day, 2 * day, ""},
+		{time.Hour, -time.Minute, 2 * time.Minute, ""},
 		{time.Hour, 10 * time.Minute, 0, "info token_expiry"},
 		{time.Hour, 20 * time.Minute, 0, ""},
 	} {

@@ -179,12 +179,32 @@ func checkReachability(e *Examination, r *reporter) {
 				"if it was started with an empty data directory, run 'holt doctor' with the endpoints of all members, "+
 				"because it may have founded a second cluster", checkPeerSettings)
 		case e.onKubernetes():
-			f.advise("run 'kubectl describe pod %s'; %s; if the volume is lost, delete its claim and the pod, which then rejoins by itself", shellWord(m.Name), undoScale)
+			f.advise("run 'kubectl describe pod %s'; %s; "+
+				"only if the volume is lost and the other members have a leader, delete its claim and the pod, which then rejoins by itself", shellWord(m.Name), undoScale)
 		case e.hasQuorum():
 			f.Action += "; if its disk is lost, start it with an empty data directory and its usual variables, " +
 				"but add HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN; " +
 				"if it is no longer needed, run 'holt cluster remove " + shellWord(m.Name) + "'"
 		}
+	}
+}
+
+// checkCoverage reports the checks that lacked their input, so that the absence of their findings is not taken for a pass.
+// checkReachability covers the members that did not respond at all. The finding is only a note if another check names the cause.
+func checkCoverage(e *Examination, r *reporter) {
+	for m := range e.reachable {
+		if m.Err != nil {
+			severity := wire.Warning
+			if errors.Is(m.Err, raftfsm.ErrCannotInspect) {
+				severity = wire.Info
+			}
+			r.add(severity, m.Name, "the tasks, certificates, backups, clock and settings of %s were not checked, because it did not report them to %s", m.Name, e.Status.Name).
+				advise("run 'holt doctor' again; if this lasts, check the load and the release of %s, and read its log", m.Name).detail = m.Err.Error()
+		}
+	}
+	if e.State == nil && !e.Status.AwaitsData {
+		r.add(wire.Info, e.Status.Name, "the size limit, quotas, sessions and tokens were not checked, because %s has not caught up since it started", e.Status.Name).
+			advise("run 'holt doctor' again when 'holt status' shows %s as ready, or ask another member", e.Status.Name).subject = "state"
 	}
 }
 
@@ -328,7 +348,8 @@ func checkDigests(e *Examination, r *reporter) {
 		if m.Facts.DigestDisputed {
 			r.add(wire.Critical, "", "the members' states differ and no majority agrees, so clients may read different data from different members").
 				advise("keep a copy of each data directory and run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report; " +
-					"then restore a backup with 'holt snapshot restore FILE --replace'")
+					"then rebuild the cluster from a backup that was taken before the damage, with the steps in docs/runbooks/lost-cluster.md; " +
+					"do not restore into the running cluster, because that can stop the intact member")
 			return
 		}
 	}

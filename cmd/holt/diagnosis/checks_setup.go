@@ -86,6 +86,10 @@ func checkCertificates(e *Examination, r *reporter) {
 			}
 			f := r.add(severity, m.Name, "%s of %s %s", name, m.Name, when).
 				advise("replace the file, which needs no restart; 'holt certs DIRECTORY' renews the certificates that it has created")
+			if strings.HasSuffix(c.Variable, "_CA") {
+				f.advise("first add the new CA beside the old one in the CA file of every member and client, then replace the certificates, " +
+					"and remove the old CA only when no certificate depends on it; see docs/operations/tls.md")
+			}
 			f.subject = c.Variable + c.CA
 			f.Since = c.NotAfter.Add(-warnAt)
 		}

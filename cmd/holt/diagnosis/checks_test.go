@@ -44,7 +44,7 @@ func describe(e *Examination, detailed bool) string {
 }
 
 // Each fault of one member, such as lag, a full or slow disk, an expiring certificate or a differing setting, gives
-// exactly one finding with the right severity. Values within the thresholds and missing facts give none.
+// exactly one finding with the right severity. Values within the thresholds give none.
 func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	const day = 24 * time.Hour
 	crashes := background.Failure{Task: background.Task{Name: "process", Problem: "it crashes", Action: "read the log"}, Error: "it has restarted"}
@@ -59,7 +59,7 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 		want   string
 	}{
 		{func(*Member) {}, ""},
-		{func(m *Member) { m.Facts = nil }, ""},
+		{func(m *Member) { m.Facts, m.Err = nil, os.ErrDeadlineExceeded }, "warning skipped_checks: the tasks, certificates, backups, clock and settings of m2"},
 		{func(m *Member) {
 			certificate(365*day, time.Hour)(m)
 			m.Facts.Certificates[0].CA = `"issuing"`
@@ -113,6 +113,30 @@ func TestAcceptingACheckLowersItsWarningsToInfo(t *testing.T) {
 	}
 }
 
+func TestChecksThatLackTheStateAreReportedAsSkipped(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	e.State = nil
+	if got, want := describe(e, true), "info skipped_checks: the size limit, quotas"; !strings.HasPrefix(got, want) {
+		t.Errorf("findings:\n%s\nwant the first to begin with %q", got, want)
+	}
+}
+
+// A restore into members whose states differ can stop the intact one, and a CA that is replaced at once cuts the members off.
+func TestAdviceAvoidsStepsThatCauseAnOutage(t *testing.T) {
+	for want, change := range map[string]func(*Facts){
+		"rebuild the cluster": func(f *Facts) { f.DigestDisputed = true },
+		"beside the old one": func(f *Facts) {
+			f.Certificates = []Certificate{{Variable: "HOLT_PEER_TLS_CA", NotBefore: f.Now.Add(-1000 * time.Hour), NotAfter: f.Now.Add(time.Hour)}}
+		},
+	} {
+		e := healthy(znode.NewMachine())
+		change(e.Members[1].Facts)
+		if action := examine(e)[0].Action; !strings.Contains(action, want) {
+			t.Errorf("the advice is %q, want it to contain %q", action, want)
+		}
+	}
+}
+
 // If the time in the replicated state is an hour ahead of the members' clocks, there is a clock_skew warning.
 func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	e := healthy(znode.NewMachine())
@@ -144,8 +168,8 @@ func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	if got := describe(e, true); strings.Count(got, "planted") != maxQuotaFindings+4 || !strings.Contains(got, "omits 2 more quotas") {
 		t.Errorf("detailed findings:\n%s\nwant %d details with \"planted\", and a note about 2 more quotas", got, maxQuotaFindings+4)
 	}
-	if got := describe(e, false); strings.Contains(got, "planted") || strings.Count(got, "warning") != 4 {
-		t.Errorf("public findings:\n%s\nwant four, without details", got)
+	if got := describe(e, false); strings.Contains(got, "planted") || strings.Count(got, "warning") != 5 || !strings.Contains(got, "warning quota") {
+		t.Errorf("public findings:\n%s\nwant five, including one for all quotas, without details", got)
 	}
 	for _, f := range publish(examine(e), true) {
 		if strings.Contains(f.Action, "planted") {

@@ -38,12 +38,17 @@ func checkSize(e *Examination, r *reporter) {
 		severity, effect = wire.Critical, "so writes that grow it are being rejected or soon will be"
 	}
 	r.add(severity, "", "the state has %s of its size limit of %s, %s", byteSize(size), byteSize(limit), effect).
-		advise("find the writer with 'holt top --discover --sort bytes' and delete data with 'holt rm -r --batch PATH', or raise HOLT_QUOTA_BYTES on every member")
+		advise("find the writer with 'holt top --discover --sort bytes' and, if its data is not needed, delete that with 'holt rm -r --batch PATH'; " +
+			"otherwise raise HOLT_QUOTA_BYTES on every member")
 }
 
 func checkQuotas(e *Examination, r *reporter) {
 	if e.State == nil {
 		return
+	}
+	public := &publicText{
+		summary: "there is a subtree at or near its quota",
+		action:  "run 'holt quota ls' as a user who may read that subtree; then delete znodes that are no longer needed, or raise the quota",
 	}
 	found := 0
 	for q := range e.State.Quotas.All() {
@@ -59,12 +64,13 @@ func checkQuotas(e *Examination, r *reporter) {
 			path, word = fmt.Sprintf("%.*s...", maxShownPathBytes, path), "PATH"
 		}
 		f := r.add(wire.Warning, "", "%s has %s", path, usage).
-			advise("delete znodes there, or raise the limits that 'holt quota get %s' shows with 'holt quota set'", word)
-		f.subject, f.private = q.Path.String(), true
+			advise("delete znodes there if they are no longer needed, or raise the limits that 'holt quota get %s' shows with 'holt quota set'", word)
+		f.subject = q.Path.String()
+		f.public = public
 	}
 	if more := found - maxQuotaFindings; more > 0 {
 		r.add(wire.Warning, "", "this list omits %s at or near the limit", plural.Count(more, "more quota")).
-			advise("run 'holt quota ls'").private = true
+			advise("run 'holt quota ls'").public = public
 	}
 }
 

@@ -183,7 +183,10 @@ func (d *Doctor) collectFacts(ctx context.Context, m *Member) {
 	asked, began := d.now(), time.Now()
 	b, err := d.node.Inspect(ctx, m.Name, TopicFacts)
 	var facts Facts
-	if err != nil || json.Unmarshal(b, &facts) != nil {
+	if err == nil {
+		err = json.Unmarshal(b, &facts)
+	}
+	if err != nil {
 		m.Err = err
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/atomicfile"
+	"holt/cmd/holt/diagnosis"
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
@@ -117,18 +118,26 @@ func withoutNotes(findings []wire.Finding) []wire.Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f wire.Finding) bool { return f.Severity == wire.Info })
 }
 
+// isGap reports whether a finding says that something was not checked.
+func isGap(f wire.Finding) bool { return f.Check == "endpoints" || f.Check == diagnosis.SkippedChecks }
+
 var severityColours = map[wire.Severity]cli.Colour{wire.Critical: cli.Red, wire.Warning: cli.Yellow, wire.Info: cli.Green}
 
 func (cmd *Doctor) printFindings(con *cli.Console, all, problems []wire.Finding) error {
-	shown, notes := problems, ""
+	shown, verdict := problems, "all is well"
+	if len(problems) == 0 {
+		if shown = slices.DeleteFunc(slices.Clone(all), func(f wire.Finding) bool { return !isGap(f) }); len(shown) > 0 {
+			verdict = "no problem was found, but not everything could be checked"
+		}
+	}
 	if cmd.All {
 		shown = all
-	} else if n := len(all) - len(problems); n > 0 {
-		notes = fmt.Sprintf(" (--all shows %s)", plural.Count(n, "note"))
+	} else if n := len(all) - len(shown); n > 0 {
+		verdict += fmt.Sprintf(" (--all shows %s)", plural.Count(n, "note"))
 	}
 	var out strings.Builder
 	if len(problems) == 0 {
-		out.WriteString("all is well" + notes + "\n")
+		out.WriteString(verdict + "\n")
 	}
 	for _, f := range shown {
 		if out.Len() > 0 {

@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"holt/cmd/holt/diagnosis"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -99,9 +102,10 @@ func (v *view) merge(views []*view) {
 	running := map[string]bool{}
 	var leader string
 	var links []wire.Finding
+	var peers []*view // the other views of the same cluster
 	for _, other := range views {
 		if other.err != nil {
-			v.addFailedEndpoint(other)
+			v.addFailedEndpoint(other, views)
 			continue
 		}
 		if !other.cluster.AwaitingData { // Members that have lost their disks can elect a leader, but it has none of the data.
@@ -112,13 +116,21 @@ func (v *view) merge(views []*view) {
 				fmt.Sprintf("the endpoints belong to different clusters, so their clients share neither data nor locks: %s; %s", v.identity(), other.identity()),
 				command.CompareAdvice+"; then take the other cluster's endpoints away from the clients; "+
 					"if that cluster was founded by accident, stop each of its members, "+command.RejoinAdvice)
-		} else if !running[other.cluster.Name] {
+			continue
+		}
+		if other != v {
+			peers = append(peers, other)
+		}
+		if !running[other.cluster.Name] {
 			running[other.cluster.Name] = true
 			v.addCutOffMember(other)
 			links = append(links, v.brokenLinks(other)...)
 		}
 	}
 	v.findings = append(v.findings, links...)
+	for _, other := range peers {
+		v.addMissedProblems(other)
+	}
 	if i := v.find("quorum", ""); i >= 0 && v.isQuorum(running) {
 		v.findings[i].Action = "a quorum of the voters is running, so follow any other findings; if there are none and this lasts, " +
 			"read the members' logs, which 'holt doctor --bundle holt-bundle.tar.gz' collects"
@@ -204,17 +216,78 @@ func (v *view) brokenLinks(other *view) (found []wire.Finding) {
 	return found
 }
 
-// addFailedEndpoint keeps the error of an endpoint. Silence is only a note if a finding explains it or if no member advertises
-// the endpoint, because lists of endpoints often outlive a member. So is any error of a discovered URL, which may work only
+// addMissedProblems adds the problems that only another endpoint reports, so that the order of the endpoints cannot hide any.
+// That endpoint may have the name of another, if it is the old machine of a replaced member. One that cannot reach all members is
+// believed only about itself, unless v would otherwise have no problem.
+func (v *view) addMissedProblems(other *view) {
+	name := other.cluster.Name
+	problems := withoutNotes(other.findings)
+	isCutOff := slices.ContainsFunc(problems, func(f wire.Finding) bool { return f.Check == "quorum" || f.Check == "member_unreachable" })
+	known := withoutNotes(v.findings)
+	isExplained := slices.ContainsFunc(known, func(f wire.Finding) bool { return f.Member == name || f.Check == "quorum" && f.Member == "" })
+	for _, f := range problems {
+		switch {
+		case slices.ContainsFunc(known, func(k wire.Finding) bool { return k.Check == f.Check && k.Member == f.Member }):
+			continue
+		case f.Check == diagnosis.SkippedChecks: // v has run those checks, or else has such a finding itself.
+			continue
+		case f.Check == "quorum" && f.Member == "" && !isExplained:
+			f.Member = name
+			f.Action = "if that is a former machine of " + name + ", stop it and take it out of HOLT_ENDPOINTS; otherwise " + checkPeerLinks
+		case isCutOff && f.Member != name && len(withoutNotes(v.findings)) > 0:
+			continue
+		case f.Check == "member_unreachable":
+			f.Action = "another endpoint has no such finding, so " + checkPeerLinks
+		}
+		f.Summary = "according to " + other.url + ", " + f.Summary
+		v.findings = append(v.findings, f)
+	}
+}
+
+// sameEndpoint reports whether two URLs differ at most in their spelling.
+func sameEndpoint(a, b string) bool { return canonicalEndpoint(a) == canonicalEndpoint(b) }
+
+// canonicalEndpoint returns an endpoint with its scheme and port, in lower case, and with 127.0.0.1 for localhost.
+func canonicalEndpoint(endpoint string) string {
+	endpoint = strings.ToLower(endpoint)
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return endpoint
+	}
+	host, defaultPort := u.Hostname(), "80"
+	if host == "localhost" {
+		host = "127.0.0.1"
+	}
+	if u.Scheme == "https" {
+		defaultPort = "443"
+	}
+	return u.Scheme + "://" + net.JoinHostPort(host, cmp.Or(u.Port(), defaultPort))
+}
+
+// mayServeAMember reports whether an endpoint that no member advertises is likely to be another address of one. That is so if the
+// user has given an endpoint for each member, and yet a reachable member has responded at none.
+func (v *view) mayServeAMember(views []*view) bool {
+	given := slices.DeleteFunc(slices.Clone(views), func(other *view) bool { return other.discovered })
+	return len(given) >= len(v.cluster.Members) && slices.ContainsFunc(v.cluster.Members, func(m wire.Member) bool {
+		responded := slices.ContainsFunc(given, func(other *view) bool { return other.err == nil && other.cluster.Name == m.ID })
+		return !responded && v.find("member_unreachable", m.ID) < 0
+	})
+}
+
+// addFailedEndpoint keeps the error of an endpoint. Silence is only a note if a finding explains it or if the endpoint seems to be
+// no member's, because lists of endpoints often outlive a member. So is any error of a discovered URL, which may work only
 // inside the members' network.
-func (v *view) addFailedEndpoint(failed *view) {
+func (v *view) addFailedEndpoint(failed *view, views []*view) {
 	severity, cause := wire.Warning, failed.err.Error()
 	timedOut := errors.Is(failed.err, context.Canceled)
 	if timedOut {
 		cause = "it did not respond in time"
 	}
 	var name string
-	if i := slices.IndexFunc(v.cluster.Members, func(m wire.Member) bool { return m.URL == strings.TrimSuffix(failed.url, "/") }); i >= 0 {
+	if i := slices.IndexFunc(v.cluster.Members, func(m wire.Member) bool { return sameEndpoint(m.URL, failed.url) }); i >= 0 {
 		name = v.cluster.Members[i].ID
 	}
 	silent := timedOut || errors.Is(failed.err, client.Unreachable)
@@ -222,7 +295,8 @@ func (v *view) addFailedEndpoint(failed *view) {
 	if unreachable >= 0 && !silent {
 		v.findings[unreachable].Action = runningAdvice(name, failed.url)
 	}
-	if failed.discovered || errors.Is(failed.err, client.NoRoute) || silent && (name == "" || unreachable >= 0) {
+	isFormerMember := name == "" && !v.mayServeAMember(views)
+	if failed.discovered || errors.Is(failed.err, client.NoRoute) || silent && (isFormerMember || unreachable >= 0) {
 		severity = wire.Info
 	}
 	v.add("endpoints", severity, name, fmt.Sprintf("%s gave no diagnosis: %s", failed.url, cause),
