@@ -1,12 +1,12 @@
 # Alert rules for holt. Severity `page` needs attention immediately, and `ticket` within a day.
 #
 # Each job is one cluster, or one in each namespace if the targets have the label `namespace`. A job whose name ends in
-# "-observers" holds optional members, and no alert fires when they are gone.
+# "-observers" holds optional members. No alert fires when they are gone, and their own faults raise only tickets.
 groups:
   - name: holt
     rules:
       - alert: HoltNoLeader
-        expr: max by (namespace, job) (holt_raft_has_leader) == 0
+        expr: max by (namespace, job) (holt_raft_has_leader{job!~".*-observers"}) == 0
         for: 10s
         labels: {severity: page}
         annotations:
@@ -30,7 +30,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: "Restart the member with its existing data directory. If its disk is lost, start it with an empty one, HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN. With the Helm chart, delete its volume claim and its pod instead."
+          description: "Restart the member with its existing data directory. Only if its disk is lost and the other members have a leader, start it with an empty directory, HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN. With the Helm chart, delete its volume claim and its pod only if that volume is lost and the other members have a leader. If they have none, keep every data directory and volume, and run holt doctor."
 
       - alert: HoltClusterGone
         # Service discovery drops the targets of deleted pods, so HoltMemberDown does not fire for them.
@@ -55,7 +55,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} will lose quorum if one more member fails"
-          description: "Restart the members that are down, and replace those whose disks are lost. If the cluster has only two voters, add a third."
+          description: "Restart the members that are down, and replace a member only if its disk is lost and the others have a leader. If the cluster has only two voters, add a third."
 
       - alert: HoltMemberWithoutLeader
         expr: holt_raft_has_leader == 0
@@ -82,7 +82,7 @@ groups:
           description: "Run holt doctor, which has the next step for each cause. The member returns to service by itself when it has recovered."
 
       - alert: HoltMemberStalled
-        expr: holt_unhealthy == 1 and on (namespace, job, instance) holt_health_level == 1
+        expr: holt_unhealthy == 1 and on (namespace, job, instance) holt_health_level{job!~".*-observers"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
@@ -138,7 +138,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} rejects writes because its state has reached the size limit"
-          description: "Find the writer with holt top and stop it, then delete znodes or raise HOLT_QUOTA_BYTES. Writes resume automatically."
+          description: "Find the writer with holt top and stop it. Then delete its znodes if they are not needed, or raise HOLT_QUOTA_BYTES. Writes resume automatically."
 
       - alert: HoltStateFilling
         expr: max by (namespace, job) (holt_state_bytes / (holt_quota_bytes > 0)) > 0.8
@@ -154,14 +154,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A subtree of {{ $labels.job }} exceeds its quota"
-          description: "holt quota ls shows the subtree and its usage. Delete znodes there or raise the quota."
+          description: "holt quota ls shows the subtree and its usage. Delete znodes there if they are no longer needed, or raise the quota."
 
       - alert: HoltDiskFull
-        expr: holt_disk_full == 1
+        expr: holt_disk_full{job!~".*-observers"} == 1
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} accepts only deletes because its disk is nearly full"
-          description: "Free up space or enlarge the disk. Writes then resume automatically within a second."
+          description: "Enlarge the disk, or remove files that are outside the data directory. Writes then resume automatically within a second."
 
       - alert: HoltDiskFilling
         expr: predict_linear(holt_disk_free_bytes[1h], 6 * 3600) < 0 and holt_disk_free_bytes > 0
@@ -191,7 +191,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The members of {{ $labels.job }} have different states, and no majority agrees"
-          description: "Stop all writes. Before you do anything else, save a snapshot from every member and compare the snapshots."
+          description: "Stop all writes. Before you do anything else, save a snapshot from every member and compare the snapshots. Then run holt doctor, which has the next step."
 
       - alert: HoltStatesNotCompared
         expr: changes(holt_digest_index[30m]) == 0 and changes(holt_zxid[30m]) > 0 and holt_digest_index > 0
@@ -359,16 +359,16 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The {{ $labels.of }} of {{ $labels.instance }} for {{ $labels.use }} expires in {{ $value | humanizeDuration }}"
-          description: "Replace the certificate files. The member reloads them automatically. If a CA in the chain expires first, holt doctor names it."
+          description: "Replace the certificate files. The member reloads them automatically. If a CA in the chain expires first, holt doctor names it. To replace a trusted CA, first add the new one beside it on every member and client."
 
       - alert: HoltCertificateExpires
         expr: |
-          holt_certificate_expiry_timestamp_seconds - time() < 86400
+          holt_certificate_expiry_timestamp_seconds{job!~".*-observers"} - time() < 86400
           unless holt_certificate_expiry_timestamp_seconds - time() > holt_certificate_lifetime_seconds / 10
         labels: {severity: page}
         annotations:
           summary: "The {{ $labels.of }} of {{ $labels.instance }} for {{ $labels.use }} expires within a day, or has expired"
-          description: "After it expires, new connections fail, so clients or other members lose access to this member when their current connections close. Replace the certificate files."
+          description: "After it expires, new connections fail, so clients or other members lose access to this member when their current connections close. Replace the certificate files. To replace a trusted CA, first add the new one beside it on every member and client."
 
       - alert: HoltFewFileDescriptors
         expr: process_open_fds / process_max_fds > 0.8 and on (namespace, job, instance) holt_build_info
@@ -397,7 +397,7 @@ groups:
 
       - alert: HoltDoctorWarns
         # The rules above cover the other checks.
-        expr: max by (namespace, job, check) (holt_diagnosis_level{check=~"awaiting_data|member_lagging|token_expiry|disk_space|quota|backups|open_cluster|clock_skew|upgrade_held|settings"}) >= 2
+        expr: max by (namespace, job, check) (holt_diagnosis_level{check=~"awaiting_data|member_lagging|token_expiry|disk_space|quota|backups|open_cluster|clock_skew|upgrade_held|settings|skipped_checks"}) >= 2
         for: 30m
         labels: {severity: ticket}
         annotations:

@@ -187,6 +187,22 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltNoLeader",alertstate="firing",severity="page",job="holt"}', value: 1}
 
+  - name: the faults of an observer raise no page
+    interval: 15s
+    input_series:
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-1:7070"}', values: '1x20'}
+      - {series: 'holt_raft_has_leader{job="holt-observers",instance="holt-4:7070"}', values: '0x20'}
+      - {series: 'holt_health_level{job="holt-observers",instance="holt-4:7070"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt-observers",instance="holt-4:7070",cause="disk_stalled"}', values: '1x20'}
+      - {series: 'holt_disk_full{job="holt-observers",instance="holt-4:7070"}', values: '1x20'}
+      - {series: 'holt_certificate_expiry_timestamp_seconds{job="holt-observers",instance="holt-4:7070"}', values: '3600x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 3m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltMemberWithoutLeader",alertstate="firing",severity="ticket",instance="holt-4:7070",job="holt-observers"}', value: 1}
+          - {labels: 'ALERTS{alertname="HoltCertificateExpiresSoon",alertstate="firing",severity="ticket",instance="holt-4:7070",job="holt-observers"}', value: 1}
+
   - name: HoltMemberDown
     interval: 15s
     input_series:
