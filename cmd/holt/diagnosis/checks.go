@@ -16,9 +16,6 @@ type check struct {
 	run  func(*Examination, *reporter)
 }
 
-// SkippedChecks is the name of the check that reports the checks which could not run.
-const SkippedChecks = "skipped_checks"
-
 // checks is in the order in which findings of equal severity are shown, causes before their effects.
 var checks = []check{
 	{"second_cluster", checkSecondCluster},
@@ -46,7 +43,7 @@ var checks = []check{
 	{"mixed_versions", checkVersions},
 	{"upgrade_held", checkUpgrade},
 	{"settings", checkSettings},
-	{SkippedChecks, checkCoverage},
+	{"skipped_checks", checkCoverage},
 }
 
 // finding is a wire.Finding with the parts that are not always shown.
@@ -93,7 +90,7 @@ func (f *finding) advise(format string, args ...any) *finding {
 func (e *Examination) meaningfulChecks() []string {
 	switch cause := e.ownCause(); {
 	case cause == command.CauseSecondCluster:
-		return []string{"second_cluster", SkippedChecks}
+		return []string{"second_cluster", "skipped_checks"}
 	case cause == command.CauseOtherCluster:
 		return []string{"quorum"}
 	case cause == command.CauseLineageMismatch, e.Outside:

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"holt/cmd/holt/atomicfile"
-	"holt/cmd/holt/diagnosis"
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
@@ -118,8 +117,11 @@ func withoutNotes(findings []wire.Finding) []wire.Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f wire.Finding) bool { return f.Severity == wire.Info })
 }
 
+// skippedChecks is the check with which a member reports the checks that it could not run.
+const skippedChecks = "skipped_checks"
+
 // isGap reports whether a finding says that something was not checked.
-func isGap(f wire.Finding) bool { return f.Check == "endpoints" || f.Check == diagnosis.SkippedChecks }
+func isGap(f wire.Finding) bool { return f.Check == "endpoints" || f.Check == skippedChecks }
 
 var severityColours = map[wire.Severity]cli.Colour{wire.Critical: cli.Red, wire.Warning: cli.Yellow, wire.Info: cli.Green}
 

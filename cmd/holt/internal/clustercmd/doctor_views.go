@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"holt/cmd/holt/diagnosis"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -229,7 +228,7 @@ func (v *view) addMissedProblems(other *view) {
 		switch {
 		case slices.ContainsFunc(known, func(k wire.Finding) bool { return k.Check == f.Check && k.Member == f.Member }):
 			continue
-		case f.Check == diagnosis.SkippedChecks: // v has run those checks, or else has such a finding itself.
+		case f.Check == skippedChecks: // v has run those checks, or else has such a finding itself.
 			continue
 		case f.Check == "quorum" && f.Member == "" && !isExplained:
 			f.Member = name
