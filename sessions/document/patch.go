@@ -12,8 +12,8 @@ import (
 // maxConflicts limits ConflictError.Paths.
 const maxConflicts = 100
 
-// note is the beginning of a YAML comment with which the base of a plan says what the difference of two documents cannot.
-// The notes precede the base's keys, and each names one key.
+// note is the beginning of a YAML comment in the base of a plan. It records a part of the plan that the difference of two
+// documents cannot express. The notes precede the base's keys, and each names one key.
 type note string
 
 const (

@@ -119,7 +119,7 @@ func (p *undoPlanner) mayBeForgotten(t znode.Timeline, z znode.Zxid) bool {
 	return err != nil
 }
 
-// ancestry is what the undo of a znode needs to know about its ancestors.
+// ancestry describes the ancestors of the znode that is being visited.
 type ancestry struct {
 	// parent is the parent as the undo leaves it, or nil.
 	parent *znode.Znode
@@ -230,8 +230,9 @@ func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *zno
 	withACL := old != nil && (written == nil || old.ACL() != written.ACL())
 	erased := t.Change(after).Erased
 	if old != nil && written != nil && !sameKind(old, written) && !sameKind(old, current) {
+		isAsWritten := !erased && sameKind(current, written) && sameValue(current, written, withACL)
 		switch {
-		case erased || !sameKind(current, written) || !sameValue(current, written, withACL):
+		case !isAsWritten:
 			return nil, p.changedSince(t, p.Transaction)
 		case current.NumChildren() == 0:
 			return p.replace(current, old, parent, withACL)
