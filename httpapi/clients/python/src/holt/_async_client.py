@@ -7,8 +7,18 @@ import ssl
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, TypeVar, overload
 
-from ._async_handles import AsyncClosing, AsyncJob, AsyncLive, AsyncLock, AsyncRegistration, AsyncWatch, Handle, Opening
-from ._async_threads import Call, OnEnd, Threads, close_concurrently
+from ._async_handles import (
+    AsyncClosing,
+    AsyncJob,
+    AsyncLive,
+    AsyncLock,
+    AsyncOwning,
+    AsyncRegistration,
+    AsyncWatch,
+    Handle,
+    Opening,
+)
+from ._async_threads import Call, OnEnd, Threads, close_concurrently, in_loop
 from ._async_znodes import AsyncZnodes, require_ordinary_function
 from ._client import Client
 from ._environment import connection_settings
@@ -62,7 +72,7 @@ def _acquiring(threads: PerProcess[Threads], acquire: Callable[[Call[Any]], Lock
     return Opening(wait())
 
 
-class AsyncSession(AsyncZnodes, AsyncClosing):
+class AsyncSession(AsyncZnodes, AsyncOwning):
     """A session that renews itself until it is closed. Its writes are applied only while it is alive.
 
     Its loss cancels the bodies of its locks, but not its own. Close a lost session too, once its work has stopped.
@@ -74,9 +84,10 @@ class AsyncSession(AsyncZnodes, AsyncClosing):
         """The public name, which appears in the stat of the session's ephemeral znodes."""
         self.timeout = session.timeout
         """The timeout that the server granted."""
+        self._description = f"the session {self.owner}"
         self._session = session
         self._lost = asyncio.Event()
-        OnEnd(session._lease, self._lost.set)
+        OnEnd(session._lease, in_loop(self._lost.set))
 
     @property
     def lost(self) -> asyncio.Event:
@@ -113,6 +124,7 @@ class AsyncSession(AsyncZnodes, AsyncClosing):
                 acl=acl,
                 cancel=call.cancel,
                 owns_lease=False,
+                watch=False,
             ),
         )
 
@@ -208,7 +220,7 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
         client = self._client
         return _acquiring(
             self._threads,
-            lambda call: client._acquire(client.session(), path, data, timeout, shared, limit, acl, call.cancel),
+            lambda call: client._acquire(path, data, timeout, shared, limit, acl, call.cancel, watch=False),
         )
 
     def elect(
@@ -216,7 +228,10 @@ class AsyncClient(AsyncZnodes, AsyncClosing):
     ) -> Opening[AsyncLock]:
         """Waits, through any outage, until this client is the leader. It leads while it holds the returned lock."""
         return _acquiring(
-            self._threads, lambda call: self._client._acquire(None, path, data, timeout, False, None, acl, call.cancel)
+            self._threads,
+            lambda call: self._client._acquire(
+                path, data, timeout, False, None, acl, call.cancel, standby=True, watch=False
+            ),
         )
 
     async def enqueue(

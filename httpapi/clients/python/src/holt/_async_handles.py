@@ -9,8 +9,8 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from typing import Any, Generic, TypeVar
 
-from ._async_interrupt import Body
-from ._async_threads import Call, OnEnd, Threads, Waiters, await_release, call_soon
+from ._async_interrupt import Abandonment, Body
+from ._async_threads import Call, OnEnd, Threads, Waiters, await_release, in_loop
 from ._async_znodes import AsyncTransaction, AsyncZnodes
 from ._errors import BadArguments, Closed
 from ._lifetime import PerProcess
@@ -25,6 +25,7 @@ from ._znodes import Result, Transaction
 T = TypeVar("T")
 _Self = TypeVar("_Self")
 _HoldSelf = TypeVar("_HoldSelf", bound="_Hold")
+_OwningSelf = TypeVar("_OwningSelf", bound="AsyncOwning")
 Handle = TypeVar("Handle", bound=contextlib.AbstractAsyncContextManager[Any])
 
 
@@ -83,6 +84,22 @@ class AsyncClosing(ABC):
             await await_release(closing, error)
 
 
+class AsyncOwning(AsyncClosing):
+    """An object that owns something in the cluster, and is therefore also closed if its block is abandoned."""
+
+    _description: str
+    _abandonment: Abandonment | None = None
+
+    async def __aenter__(self: _OwningSelf) -> _OwningSelf:
+        self._abandonment = self._abandonment or Abandonment(self._description, self._start_close)
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:
+        if self._abandonment:
+            self._abandonment.close()
+        await super().__aexit__(kind, error, traceback)
+
+
 class _Hold:
     """A lock or a claim, whose loss cancels the body of its `async with`."""
 
@@ -94,14 +111,21 @@ class _Hold:
         self._threads = threads
         self._entered = False
         self._body: Body | None = None
+        self._abandonment: Abandonment | None = None
+        self._abandoned = False
         self._ending: Call[object] | None = None  # The call with which the program has given up the hold.
         self._lost = asyncio.Event()
-        OnEnd(hold._lifetime, self._on_end)
+        OnEnd(hold._lifetime, in_loop(self._on_end))
 
     def _on_end(self) -> None:
-        if self._body and not self._ending:
-            self._body.cancel()
+        if self._body:
+            self._body.cancel_if_lost()
         self._lost.set()
+
+    def _abandon(self) -> None:
+        if not self._ending:
+            self._abandoned = True
+            self._ending = self._threads.get().release(self._hold.release)
 
     @property
     def lost(self) -> asyncio.Event:
@@ -142,14 +166,17 @@ class _Hold:
         if self._entered:
             raise BadArguments(f"{self.path} has already been entered; each `async with` needs a call of its own")
         self._entered = True
-        self._body = Body()
+        self._body = Body(self.path, lambda: not self._ending and not self.held)
+        self._abandonment = Abandonment(self.path, self._abandon)
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:
+        if self._abandonment:
+            self._abandonment.close()
         interrupted = self._body and self._body.leave(error)
         self._body = None
         await self._end(lambda: self._hold.__exit__(kind, error, traceback), error)
-        if interrupted:
+        if interrupted or (self._abandoned and not error):  # Another task may have resumed an abandoned block.
             self.check()
 
 
@@ -204,11 +231,12 @@ class AsyncJob(_Hold):
         await self._end(lambda: self._job.fail(reason))
 
 
-class AsyncRegistration(AsyncClosing):
+class AsyncRegistration(AsyncOwning):
     """An ephemeral znode that is created again whenever it disappears, until the registration is closed."""
 
     def __init__(self, registration: Registration, threads: PerProcess[Threads]) -> None:
         self.path = registration.path
+        self._description = f"the registration {self.path}"
         self._registration = registration
         self._threads = threads
 
@@ -255,6 +283,7 @@ class _Updates(AsyncIterator[T]):
         return self._live._revision != self._seen or self._live._mirror.lifetime.reason() is not None
 
     async def __anext__(self) -> T:
+        self._live._mirror.resume_after_fork()
         while not self._is_ready():
             await self._waiters.wait(self._is_ready)
         if self._live._mirror.lifetime.reason():
@@ -275,9 +304,9 @@ class AsyncWatch(AsyncClosing):
         self._threads = threads
         self._events: deque[Event] = deque()  # At most one transaction.
         self._reading: Call[list[Event]] | None = None
-        OnEnd(watch._lifetime, watch.close)
+        OnEnd(watch._lifetime, in_loop(watch.close))
         # A task that is cancelled in `async for event in await client.watch(...)` cannot close the watch.
-        weakref.finalize(self, call_soon, asyncio.get_running_loop(), watch.close)
+        weakref.finalize(self, in_loop(watch.close))
 
     def __aiter__(self) -> "AsyncWatch":
         return self

@@ -1,15 +1,29 @@
-"""Cancels the body of an `async with`, and tells that cancellation from all others."""
+"""Cancels the body of an `async with`, tells that cancellation from all others, and notices an abandoned block."""
 
 import asyncio
 import contextlib
 import contextvars
 import sys
+from collections.abc import Callable
 from typing import Any
 
-from ._async_tasks import cancel_unstarted_waits, cancel_workers_again, is_being_cancelled, is_stopping
+from ._async_tasks import (
+    cancel_unstarted_waits,
+    cancel_workers_again,
+    is_being_cancelled,
+    is_cleaning_up_in_greenlet,
+    is_stopping,
+    warn_of_missing_attributes,
+)
+from ._lifetime import log
 
 CHECK_INTERVAL = 0.002
 """How often a cancelled body is checked for having swallowed its cancellation."""
+SLOW_BODY_TIME = 5.0
+"""How long a body may run after its loss before the client warns."""
+PROPAGATION_STEPS = 4
+"""For how many iterations of the event loop a worker awaits the cancellation of the lost block that has started it.
+Each TaskGroup between the two takes one."""
 
 _enclosing: contextvars.ContextVar[tuple["Body", ...]] = contextvars.ContextVar("holt bodies", default=())
 _cancellations: dict[object, "_Cancellation"] = {}  # By Body._key.
@@ -20,14 +34,45 @@ def in_lost_body() -> bool:
     return any(body.cancellation for body in _enclosing.get())
 
 
-class Body:
-    """The block that the current task is entering."""
+class Abandonment:
+    """Calls `give_up` if the current task ends cancelled before `close` has marked the end of a block.
 
-    def __init__(self) -> None:
+    Such a block is suspended in a generator whose consumer has gone, and only the garbage collector would end it. A
+    task that ends normally may have left its block to another task, as a fixture does.
+    """
+
+    def __init__(self, name: str, give_up: Callable[[], object]) -> None:
+        self._name = name
+        self._give_up = give_up
+        self._task = asyncio.current_task()
+        if self._task:
+            self._task.add_done_callback(self._on_task_done)
+
+    def _on_task_done(self, task: "asyncio.Task[Any]") -> None:
+        if task.cancelled():
+            log.warning(
+                "giving up %s, whose task was cancelled while its block was suspended in a generator", self._name
+            )
+            self._give_up()
+
+    def close(self) -> None:
+        if self._task:
+            self._task.remove_done_callback(self._on_task_done)
+        self._task = None
+
+
+class Body:
+    """The block that the current task is entering. `is_lost` reports whether its hold has ended against its will."""
+
+    def __init__(self, name: str, is_lost: Callable[[], bool]) -> None:
         task = asyncio.current_task()
         if task is None:
             raise RuntimeError("a lock or a job must be entered in a task")
+        warn_of_missing_attributes(task)
         self.task = task
+        self._name = name
+        self._is_lost = is_lost
+        self._warning: asyncio.TimerHandle | None = None
         self.cancellation: _Cancellation | None = None
         self.handling = sys.exc_info()[1]  # The whole block may be the cleanup after an earlier cancellation.
         if sys.version_info >= (3, 11):
@@ -35,34 +80,65 @@ class Body:
         self._left = False
         enclosing = [body for body in _enclosing.get() if not body._left]
         _enclosing.set((*enclosing, self))
+        self._parents = [
+            body for body in enclosing if body.task is not task and body.task.get_loop() is task.get_loop()
+        ]
         # The bodies of a task share a cancellation, except for one that is part of the cleanup after it.
         self._key = (task, *(body.cancellation for body in enclosing if body.cancellation))
 
-    def cancel(self) -> None:
-        """Cancels the block until it ends. It is called at most once, and not after `leave`."""
+    def cancel_if_lost(self) -> None:
+        """Cancels the block until it ends, if its hold is lost.
+
+        A lost block that has started this task is cancelled first. That usually cancels this task too, and a second
+        cancellation would interrupt its cleanup.
+        """
+        if self.cancellation or self._left or self.task.done() or not self._is_lost():
+            return
+        for parent in self._parents:
+            parent.cancel_if_lost()
         if self._key not in _cancellations:
-            _cancellations[self._key] = _Cancellation(self)
-            self._repeat(_cancellations[self._key])
+            _cancellations[self._key] = cancellation = _Cancellation(self)
+            if any(parent.cancellation for parent in self._parents):
+                self._await_parent(cancellation, PROPAGATION_STEPS)
+            else:
+                cancellation.start()
+                self._repeat(cancellation)
         self.cancellation = _cancellations[self._key]
         self.cancellation.bodies += 1
+        self._warning = self.task.get_loop().call_later(SLOW_BODY_TIME, self._warn)
+
+    def _warn(self) -> None:
+        if not self.task.done():
+            log.warning(
+                "the body of %s is still running %g s after the loss, and another client may have taken over",
+                self._name,
+                SLOW_BODY_TIME,
+            )
+
+    def _await_parent(self, cancellation: "_Cancellation", steps: int) -> None:
+        if steps:
+            self.task.get_loop().call_soon(self._await_parent, cancellation, steps - 1)
+        else:
+            self._check(cancellation)
 
     def _repeat(self, cancellation: "_Cancellation") -> None:
-        """Sends the cancellation again whenever the task is working instead of cleaning up."""
+        self.task.get_loop().call_later(CHECK_INTERVAL, self._check, cancellation)
 
-        def check() -> None:
-            if self.task.done():
-                _cancellations.pop(self._key, None)
-            elif cancellation.bodies:
-                self._repeat(cancellation)
-                cancel_workers_again(self.task)
-                if not is_stopping(self.task, self.handling):
-                    cancellation.send()
-
-        self.task.get_loop().call_later(CHECK_INTERVAL, check)
+    def _check(self, cancellation: "_Cancellation") -> None:
+        """Sends the cancellation, now and later, whenever the task is working instead of cleaning up."""
+        if self.task.done():
+            _cancellations.pop(self._key, None)
+        elif cancellation.bodies:
+            self._repeat(cancellation)
+            cancel_workers_again(self.task)
+            if not is_stopping(self.task, self.handling):
+                cancellation.send()
 
     def leave(self, error: BaseException | None) -> bool:
-        """Reports whether the block has ended with a cancellation that only `cancel` has requested."""
+        """Reports whether the block has ended with a cancellation that only `cancel_if_lost` has requested."""
         self._left = True
+        if self._warning:
+            self._warning.cancel()
         cancellation, self.cancellation = self.cancellation, None
         if not cancellation:
             return False
@@ -84,6 +160,8 @@ if sys.version_info >= (3, 11):
             # Before Python 3.13, a TaskGroup can leave the count raised although nothing is cancelling the task.
             in_flight = is_being_cancelled(self._task) or is_stopping(self._task, body.handling)
             self._stale = 0 if in_flight else self._task.cancelling()
+
+        def start(self) -> None:
             self.send()
 
         def send(self) -> None:
@@ -109,9 +187,12 @@ else:
             self.bodies = 0
             self._task: Any = body.task
             self._sent = False
-            self._joined = False  # Another cancellation is known to be ending the task.
+            # Another cancellation is known to be ending the task. In a greenlet, `leave` would find no trace of it.
+            self._joined = is_cleaning_up_in_greenlet(self._task, body.handling)
             self._followed = False  # Another cancellation came later, but the body may have handled it.
             self._observed: list[Any] = []
+
+        def start(self) -> None:
             if not is_being_cancelled(self._task):  # Otherwise it is sent only if the body outlives the other one.
                 self.send()
 

@@ -11,7 +11,33 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from ._async_greenlets import handled_in_greenlets
+from ._lifetime import log
+
 _WRAPPERS = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
+
+_examined: set[type] = set()
+
+
+def warn_of_missing_attributes(task: "asyncio.Task[Any]") -> None:
+    """Logs, once for each type of task, if asyncio lacks a private attribute that this module reads."""
+    if type(task) in _examined:
+        return
+    _examined.add(type(task))
+    child = task.get_loop().create_future()
+    needed: list[tuple[object, list[str]]] = [
+        (task, ["_fut_waiter", "_must_cancel"]),
+        (asyncio.gather(child), ["_children", "_cancel_requested"]),
+    ]
+    child.set_result(None)
+    if sys.version_info >= (3, 11):
+        needed.append((asyncio.TaskGroup(), ["_tasks"]))
+    missing = [f"{type(each).__name__}.{name}" for each, names in needed for name in names if not hasattr(each, name)]
+    if missing:
+        log.warning(
+            "this Python lacks %s, so after the loss of a lock, a cleanup may be cancelled and a worker may continue",
+            ", ".join(missing),
+        )
 
 
 def _awaited(awaitable: Any) -> Iterator[Any]:
@@ -30,16 +56,37 @@ def _awaited(awaitable: Any) -> Iterator[Any]:
             yield from _awaited(each)
 
 
-def _is_cleaning_up(coroutine: Any, ignored: BaseException | None) -> bool:
-    """Reports whether a suspended coroutine is handling a CancelledError, or an exception that has replaced one."""
-    referents = gc.get_referents(coroutine)
-    errors = list(referents)  # A TaskGroup keeps a cancellation in a variable while its tasks end.
-    for referent in referents[-2:]:  # The handled exception comes last, or on Python 3.10 before its traceback.
-        error = referent
+def _includes_cancellation(handled: list[Any], ignored: BaseException | None) -> bool:
+    """Reports whether one of the objects is a CancelledError, or an exception that has replaced one."""
+    for each in handled:
+        error = each
         while isinstance(error, BaseException) and error is not ignored:
-            errors.append(error)
+            if isinstance(error, asyncio.CancelledError):
+                return True
             error = error.__context__
-    return any(isinstance(error, asyncio.CancelledError) and error is not ignored for error in errors)
+    return False
+
+
+def _handled_in_its_greenlets(coroutine: Any) -> list[BaseException]:
+    """Returns the exceptions that the greenlets in the variables of a coroutine are handling."""
+    if "greenlet" not in sys.modules or not inspect.iscoroutine(coroutine):
+        return []
+    # Before Python 3.11, the variables belong to the frame.
+    return handled_in_greenlets(gc.get_referents(coroutine if sys.version_info >= (3, 11) else coroutine.cr_frame))
+
+
+def _is_cleaning_up(coroutine: Any, ignored: BaseException | None) -> bool:
+    """Reports whether a suspended coroutine, or a greenlet that it drives, is handling a cancellation."""
+    referents = gc.get_referents(coroutine)
+    # A TaskGroup keeps a cancellation in a variable while its tasks end.
+    stored = [each for each in referents if isinstance(each, asyncio.CancelledError) and each is not ignored]
+    handled = referents[-2:]  # The handled exception comes last, or on Python 3.10 before its traceback.
+    return bool(stored) or _includes_cancellation(handled + _handled_in_its_greenlets(coroutine), ignored)
+
+
+def is_cleaning_up_in_greenlet(task: "asyncio.Task[Any]", ignored: BaseException | None) -> bool:
+    """Reports whether a task is waiting on behalf of a greenlet that is handling a cancellation."""
+    return any(_includes_cancellation(_handled_in_its_greenlets(each), ignored) for each in _awaited(task))
 
 
 def is_stopping(task: "asyncio.Task[Any]", ignored: BaseException | None) -> bool:
@@ -73,11 +120,13 @@ def cancel_unstarted_waits(task: "asyncio.Task[Any]", message: object = None) ->
     """Cancels what the task has just passed to asyncio.wait_for.
 
     Before Python 3.12, that function prefers a result to a cancellation. If its argument ends in its first step, as a
-    read from a full queue does, it swallows every cancellation of the task alone.
+    read from a full queue does, or is a plain future that is resolved as soon, it swallows every cancellation of the
+    task alone.
     """
     for inner in _variables(task, asyncio.wait_for, "fut"):
         coroutine = inner.get_coro() if isinstance(inner, asyncio.Task) else None
-        if inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+        unstarted = inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED
+        if unstarted or type(inner) is asyncio.Future:
             inner.cancel(message)
 
 

@@ -4,6 +4,7 @@ import asyncio
 import atexit
 import concurrent.futures
 import contextlib
+import functools
 import math
 import threading
 import time
@@ -36,18 +37,22 @@ def call_soon(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], 
         loop.call_soon_threadsafe(callback, *arguments)
 
 
+def in_loop(callback: Callable[[], object]) -> Callable[[], None]:
+    """Returns a function with which any thread can run a callback in the current event loop."""
+    return functools.partial(call_soon, asyncio.get_running_loop(), callback)
+
+
 class OnEnd(Lifetime):
-    """Runs a callback in the current event loop once a lifetime has ended."""
+    """Runs a callback once a lifetime has ended, in the thread that ends it."""
 
     def __init__(self, parent: Lifetime, callback: Callable[[], object]) -> None:
-        self._loop = asyncio.get_running_loop()
         self._callback = callback
         super().__init__(parent)
 
     def end(self, reason: HoltError) -> bool:
         first = super().end(reason)
         if first:
-            call_soon(self._loop, self._callback)
+            self._callback()
         return first
 
 

@@ -13,11 +13,11 @@ from typing import Any, Literal, TypeVar, overload
 from ._closer import Closer
 from ._cluster import Cluster
 from ._credentials import Credentials
-from ._environment import connection_settings
+from ._environment import connection_settings, process_name
 from ._errors import Closed, HoltError, SessionExpired, Unavailable
 from ._http import Endpoint
 from ._lease import Lease
-from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, Stopwatch, log, wind_down
+from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, Stopwatch, log, new_mutex, wind_down
 from ._live import Leader, Live, group_members, leaders, parsed_documents, parsed_values
 from ._lock import Lock, hold_async
 from ._mirror import Hub
@@ -50,7 +50,7 @@ class Client(Znodes, Closing):
         tls: The CAs to trust and the client certificate. The default trusts the system's CAs.
         timeout: The time limit of a call, including its retries.
         session_timeout: How long the locks and registrations of a dead process outlive it.
-        name: A label for this client's sessions and jobs, which operators see.
+        name: A label for this client's sessions and jobs, which operators see. The default is HOST:PID.
     """
 
     def __init__(
@@ -83,7 +83,7 @@ class Client(Znodes, Closing):
         super().__init__(Cluster(members, Credentials(user, password, token, token_file), timeout), Lifetime())
         self._cluster.needs_sync = bool(sync)
         self._session_timeout, self._name = session_timeout, name
-        self._mutex = PerProcess(threading.Lock)  # Guards _leases.
+        self._mutex = PerProcess(new_mutex)  # Guards _leases.
         self._leases: list[Lease] = []
         self._background = Lifetime()  # Ends before the sessions do, so that no registration opens a new one.
         self._closers = PerProcess(functools.partial(Closer, self._cluster))
@@ -123,15 +123,23 @@ class Client(Znodes, Closing):
         """Opens a session. The server adjusts the timeout to its limits."""
         self._background.check()
         timeout = self._session_timeout if timeout is None else timeout
-        lease = Lease(self._cluster, self._closers.get(), self._lifetime, timeout, self._name)
+        name = process_name() if self._name is None else self._name
+        lease = Lease(self._cluster, self._closers.get(), self._lifetime, timeout, name)
+        try:
+            lease.start()
+            self._remember(lease)
+            self._background.check()
+            return Session(lease)
+        except BaseException:  # A signal handler, such as that of a time limit, can raise an exception at any point.
+            lease.close()
+            raise
+
+    def _remember(self, lease: Lease) -> None:
+        """Records a session, so that `close` ends it."""
         with self._mutex.get():
             lost = [other for other in self._leases if other.reason() and not other.closed]
             forgotten = set(lost[:-MAX_LOST_SESSIONS])
             self._leases = [other for other in self._leases if not other.closed and other not in forgotten] + [lease]
-        if self._background.reason():
-            lease.close()
-        self._background.check()
-        return Session(lease)
 
     def lock(
         self,
@@ -150,7 +158,7 @@ class Client(Znodes, Closing):
         shared holders, and `limit` makes it a semaphore. Other clients can read `data`. Setting `cancel` ends the wait
         with Cancelled. If an outage or a restore ends the waiter's session, it queues again with a new one.
         """
-        return self._acquire(self.session(), path, data, timeout, shared, limit, acl, cancel)._watched()
+        return self._acquire(path, data, timeout, shared, limit, acl, cancel)
 
     def lock_async(
         self,
@@ -180,11 +188,10 @@ class Client(Znodes, Closing):
 
         Unlike `lock`, it also waits out an outage that has already begun, provided that the client has worked before.
         """
-        return self._acquire(None, path, data, timeout, False, None, acl, cancel)._watched()
+        return self._acquire(path, data, timeout, False, None, acl, cancel, standby=True)
 
     def _acquire(
         self,
-        session: Session | None,
         path: str,
         data: Data,
         timeout: float | None,
@@ -192,13 +199,19 @@ class Client(Znodes, Closing):
         limit: int | None,
         acl: str | Sequence[str],
         cancel: threading.Event | None,
+        *,
+        standby: bool = False,
+        watch: bool = True,
     ) -> Lock:
-        """Waits for a lock, in as many sessions as that takes. The caller must watch the result."""
+        """Waits for a lock, in as many sessions as that takes. Only a standby outlasts the failure of the first one."""
         began = Stopwatch()
         timeout = math.inf if timeout is None else timeout
+        outlasts_outages = standby
         while True:
+            session = None
             try:
-                session = session or self.session()
+                session = self.session()
+                outlasts_outages = True
                 left = timeout - began.elapsed()
                 return Lock(
                     session._lease,
@@ -210,16 +223,20 @@ class Client(Znodes, Closing):
                     acl=acl,
                     cancel=cancel,
                     owns_lease=True,
+                    watch=watch,
                 )
             except HoltError as error:
                 deliberate = error.problem.get("reason") in ("killed", "closed")
                 expired = isinstance(error, SessionExpired) and (error.restored or not deliberate)
                 no_route = session is None and error.code == HoltError.code
                 outage = expired or no_route or isinstance(error, Unavailable)
-                if not outage or not self._cluster.reached or began.elapsed() >= timeout:
+                if not (outage and outlasts_outages) or not self._cluster.reached or began.elapsed() >= timeout:
                     raise
                 log.warning("still waiting for lock %r: %s", path, error)
-            session = None
+            except BaseException:
+                if session:
+                    session.close()
+                raise
             with contextlib.closing(Cancellable(self._background, cancel)) as waiting:
                 waiting.sleep(MAX_BACKOFF)
 
@@ -298,7 +315,7 @@ class Client(Znodes, Closing):
 
     def leader(self, path: str) -> Live[Leader | None]:
         """Follows the leader of an election."""
-        return Live(self._hubs, path, leaders(self._cluster, self._background, path), "subtree")
+        return Live(self._hubs, path, lambda: leaders(self._cluster, self._background, path), "subtree")
 
     def register(self, path: str, data: Data = b"", *, acl: str | Sequence[str] = ()) -> Registration:
         """Keeps an ephemeral znode at `path`, replacing one that an earlier process has left there."""
@@ -306,11 +323,11 @@ class Client(Znodes, Closing):
 
     def members(self, path: str) -> Live[dict[str, bytes]]:
         """Follows the names and data of a znode's children, such as registrations. The znode need not exist."""
-        return Live(self._hubs, path, group_members(path), "subtree")
+        return Live(self._hubs, path, lambda: group_members(path), "subtree")
 
     def live(self, path: str, parse: Callable[[bytes], T]) -> Live[T]:
         """Follows the parsed data of an existing znode. The value stays if the znode is deleted or `parse` raises."""
-        return Live(self._hubs, path, parsed_values(path, parse), "znode")
+        return Live(self._hubs, path, lambda: parsed_values(path, parse), "znode")
 
     def live_document(
         self,
@@ -321,8 +338,9 @@ class Client(Znodes, Closing):
         slashes: Slashes | None = None,
     ) -> Live[T]:
         """Follows a subtree like `live`. `parse` gets the `value` of each document, and never part of a transaction."""
-        view = parsed_documents(self._cluster, self._background, path, parse, {"values": values, "slashes": slashes})
-        return Live(self._hubs, path, view, "document")
+        query = {"values": values, "slashes": slashes}
+        new_view = functools.partial(parsed_documents, self._cluster, self._background, path, parse, query)
+        return Live(self._hubs, path, new_view, "document")
 
     def watch(self, path: str, *, recursive: bool = False, initial: bool = False, since: int | None = None) -> Watch:
         """Watches a znode, which need not exist. It reports every change after this call, or after the zxid `since`.

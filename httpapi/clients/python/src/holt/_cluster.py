@@ -8,7 +8,6 @@ import math
 import re
 import secrets
 import ssl
-import threading
 import time
 import urllib.parse
 from collections import deque
@@ -19,7 +18,7 @@ from typing import Any
 from ._credentials import Credentials
 from ._errors import BadArguments, HoltError, OutcomeUnknown, Unavailable, best_cause, rejection
 from ._http import NETWORK_ERRORS, Connection, Endpoint, Monitor
-from ._lifetime import Lifetime, PerProcess, Stopwatch, backoff, log, spawn
+from ._lifetime import Lifetime, PerProcess, Stopwatch, backoff, log, new_mutex, spawn
 from ._resolver import LookupPending
 
 MAX_RESPONSE = 64 << 20
@@ -118,7 +117,7 @@ class Cluster:
         self.reached = False  # Whether a member has ever responded, which shows that the endpoints are right.
         # Until a sync succeeds, each local read sends its own. No lock is held, so a fork cannot leave one locked.
         self.needs_sync = False
-        self._mutex = PerProcess(threading.Lock)  # Guards the fields below.
+        self._mutex = PerProcess(new_mutex)  # Guards the fields below.
         self.zxid = 0
         self._unknown_keys: deque[str | None] = deque(maxlen=MAX_UNKNOWN_KEYS)
         self._warned_paths: set[str] = set()

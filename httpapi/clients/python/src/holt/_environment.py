@@ -2,12 +2,24 @@
 
 import contextlib
 import os
+import socket
 import ssl
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ._credentials import first_line
 from ._http import OptionalTLS
+from ._lifetime import log
+
+MAX_HOST_BYTES = 100
+"""Leaves room for the process ID in the name of a session."""
+MAX_CA_FILE = 16 << 20
+
+
+def process_name() -> str:
+    """Returns HOST:PID, the default name of sessions and workers."""
+    host = "".join(filter(str.isprintable, socket.gethostname()))
+    return f"{host.encode()[:MAX_HOST_BYTES].decode(errors='ignore')}:{os.getpid()}"
 
 
 def connection_settings(
@@ -25,6 +37,8 @@ def connection_settings(
     login = {"user": user, "password": password, "token": token, "token_file": token_file}
     if token is None and token_file is None:
         login = _login(user, password)
+        if not any(login.values()):
+            _warn_of_ignored_secrets()
     return {"endpoints": endpoints, "tls": tls or _tls(), **login}
 
 
@@ -59,6 +73,11 @@ def _login(user: str | None, password: str | None) -> dict[str, Any]:
     return {"token": _variable("HOLT_INHERITED_TOKEN")}
 
 
+def _warn_of_ignored_secrets() -> None:
+    for name in filter(_variable, ("HOLT_TOKEN", "HOLT_PASSWORD")):
+        log.warning("ignoring %s; put the secret into a file, and name that file in %s_FILE", name, name)
+
+
 def _password(user: str) -> str:
     if file := _variable("HOLT_PASSWORD_FILE"):
         with _reading("HOLT_PASSWORD_FILE"):
@@ -80,12 +99,24 @@ def _tls() -> ssl.SSLContext | None:
     if not ca and not certificate:
         return None
     context = OptionalTLS(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # The command also trusts a CA that is not a root.
     if ca:
         with _reading("HOLT_CA"):
-            context.load_verify_locations(ca)
+            _load_authorities(context, ca)
     else:
         context.load_default_certs()
     if certificate:
         with _reading("HOLT_CERT or HOLT_KEY"):
             context.load_cert_chain(certificate, key, password=b"")  # OpenSSL must not prompt for one.
     return context
+
+
+def _load_authorities(context: ssl.SSLContext, path: str) -> None:
+    """Loads a PEM file. Like the command, it accepts UTF-16, indentation, any line endings and joined files."""
+    with open(path, "rb") as file:
+        text = file.read(MAX_CA_FILE).decode("ascii", errors="ignore").replace("\0", "")
+    lines = [line.strip() for line in text.replace("----------BEGIN ", "-----\n-----BEGIN ").splitlines()]
+    if "-----BEGIN CERTIFICATE-----" in lines:
+        context.load_verify_locations(cadata="".join(f"{line}\n" for line in lines if line))
+    else:  # OpenSSL knows further formats, and reports a file that has none of them.
+        context.load_verify_locations(path)

@@ -6,13 +6,12 @@ import io
 import os
 import socket
 import ssl
-import threading
 import time
 import urllib.parse
 from collections.abc import Callable
 from typing import Any, cast
 
-from ._lifetime import TICK, PerProcess
+from ._lifetime import TICK, PerProcess, new_mutex
 from ._resolver import Address, Resolver
 
 CONNECT_TIMEOUT = 2.0
@@ -121,7 +120,7 @@ class Endpoint:
         self._address = (url.hostname, url.port or (443 if url.scheme == "https" else 80))
         self._resolver = Resolver(*self._address)
         self._tls = (tls or ssl.create_default_context()) if url.scheme == "https" else None
-        self._mutex = PerProcess(threading.Lock)  # Guards the fields below.
+        self._mutex = PerProcess(new_mutex)  # Guards the fields below.
         self._idle: list[Connection] = []
         self._addresses: list[Address] = []  # In the order in which they are tried.
         self._discarded_at = float("-inf")

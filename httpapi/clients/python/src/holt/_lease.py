@@ -35,6 +35,9 @@ class Lease(Lifetime):
                 if began.elapsed() >= cluster.timeout:
                     raise
         super().__init__(parent)
+
+    def start(self) -> None:
+        """Starts the renewals. Until then, a lease that is dropped expires by itself."""
         spawn("keepalive", self._keep_alive)
         spawn("lease", self._expire_in_time)
 
@@ -81,10 +84,10 @@ class Lease(Lifetime):
             message = f"session {self.owner} is lost: no renewal was acknowledged within its timeout"
             error = SessionExpired(f"{message}: {cause}" if cause else message)
             error.__cause__ = cause
-            self._lose(error)
+            self.lose(error)
         return super().reason()
 
-    def _lose(self, error: SessionExpired) -> None:
+    def lose(self, error: SessionExpired) -> None:
         if self.end(error):
             log.warning("%s", error)
 
@@ -117,7 +120,7 @@ class Lease(Lifetime):
             self._renewed = min(sent, self._renewed, key=Stopwatch.elapsed)
             self._renewal_error = None
         except SessionExpired as error:
-            self._lose(error)
+            self.lose(error)
         except HoltError as error:
             self._note_failure(error)
 
@@ -128,7 +131,7 @@ class Lease(Lifetime):
         try:
             return self.cluster.call(request)
         except SessionExpired as error:
-            self._lose(SessionExpired(str(error), {**error.problem, "done": False}))
+            self.lose(SessionExpired(str(error), {**error.problem, "done": False}))
             raise
 
     @property

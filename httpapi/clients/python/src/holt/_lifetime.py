@@ -11,7 +11,7 @@ import threading
 import time
 import weakref
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from ._errors import Cancelled, HoltError
@@ -22,6 +22,7 @@ TICK = 0.25
 """The longest that a thread blocks before it checks the clocks and whether it has been cancelled."""
 MIN_BACKOFF = 0.05
 MAX_BACKOFF = 1.0
+MAX_DENIAL_PAUSE = 10.0
 EXIT_WAIT = 1.0
 """How long a program that is being interrupted waits for one release, and one that exits for all pending releases."""
 
@@ -60,13 +61,18 @@ class PerProcess(Generic[_T]):
         return self._values[process]
 
 
+def new_mutex() -> "threading.Lock":
+    """Looks the type up anew, because gevent may have replaced it since a preloaded program created the client."""
+    return threading.Lock()
+
+
 class Lifetime:
     """Ends once, with a reason, and at the latest when its parent does."""
 
     def __init__(self, parent: "Lifetime | None" = None) -> None:
         self._ended = PerProcess(threading.Event)
         self._parent = parent
-        self._mutex = PerProcess(threading.Lock)  # Guards the two fields below.
+        self._mutex = PerProcess(new_mutex)  # Guards the two fields below.
         self._reason: HoltError | None = None
         self._children: set[Lifetime] = set()
         if parent:
@@ -172,6 +178,14 @@ class BlockingHold(ABC):
 def backoff(failures: int) -> float:
     """Returns the pause before the next attempt. It is random, because all clients of a failed member retry at once."""
     return min(MIN_BACKOFF * 2.0 ** min(failures, 10), MAX_BACKOFF) * random.uniform(0.5, 1)
+
+
+def denial_pauses() -> Iterator[float]:
+    """Yields the growing pauses between the attempts of a release that is being denied. Each adds to the audit log."""
+    pause = MAX_BACKOFF
+    while True:
+        yield pause
+        pause = min(2 * pause, MAX_DENIAL_PAUSE)
 
 
 def spawn(name: str, target: Callable[[], None]) -> threading.Thread:

@@ -32,8 +32,9 @@ class Live(Closing, Generic[T]):
 
     _value: T
 
-    def __init__(self, hubs: PerProcess[Hub], path: str, view: View[T], scope: Scope) -> None:
-        self._view = view
+    def __init__(self, hubs: PerProcess[Hub], path: str, new_view: Callable[[], View[T]], scope: Scope) -> None:
+        self._new_view = new_view
+        self._view: View[T] | None = None  # None while it runs.
         self._changed = PerProcess(threading.Condition)  # Guards _value and _revision.
         self._revision = 0
         self._unusable: Exception | None = None
@@ -46,7 +47,19 @@ class Live(Closing, Generic[T]):
             raise
 
     def _show(self, contents: Contents) -> None:
-        for update in self._view(contents):
+        # A view remembers what it has seen. If a fork or an exception cuts it short, the value lacks that, so the view
+        # is not used again.
+        view = self._view or self._new_view()
+        self._view = None
+        try:
+            self._publish(view(contents))
+        except HoltError:  # The view could not read, and has remembered nothing.
+            self._view = view
+            raise
+        self._view = view
+
+    def _publish(self, updates: Iterator[T | Exception]) -> None:
+        for update in updates:
             self._mirror.too_large = isinstance(update, HoltError) and update.code == "too_large"
             if isinstance(update, Exception):
                 if self._revision == 0:

@@ -9,6 +9,7 @@ import threading
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
+from ._async_interrupt import Abandonment
 from ._cluster import Request
 from ._errors import (
     AuthFailed,
@@ -32,6 +33,7 @@ from ._lifetime import (
     Lifetime,
     Stopwatch,
     await_at_exit,
+    denial_pauses,
     log,
     spawn,
     wind_down,
@@ -73,12 +75,16 @@ class Lock(BlockingHold):
         acl: str | Sequence[str],
         cancel: threading.Event | None,
         owns_lease: bool,
+        watch: bool,
     ) -> None:
+        """Waits for the lock. With `watch`, it also starts a thread for `_watch`."""
         self._lease, self._lock_path, self._owns_lease, self._released = lease, path, owns_lease, False
         # With a holder name and a key for each acquisition, a delayed request cannot affect a later one.
         self._holder, self._key = secrets.token_hex(12), secrets.token_urlsafe()
         self._query = {"holder": self._holder, "mode": shared and "shared", "limit": limit, "acl": acl_entries(acl)}
         self._data, self._in_doubt = b"", False
+        self._entered = threading.Lock()  # The first `with` takes it for good.
+        self._lifetime = Lifetime(lease)
         try:
             if limit is not None and limit < 1:
                 raise BadArguments("limit must be at least 1")
@@ -87,20 +93,17 @@ class Lock(BlockingHold):
             self._data = to_bytes(data)
             with contextlib.closing(Cancellable(lease, cancel)) as waiting:
                 turn = self._acquire(math.inf if timeout is None else timeout, waiting)
-        except BaseException:
+            self.path, self.token = turn["path"], turn["fencing_token"]
+            if watch:
+                spawn("lock", self._watch)
+        except BaseException:  # A signal handler, such as that of a time limit, can raise an exception at any point.
+            self._lifetime.end(LockLost("it was not acquired"))
             self._abandon()
             raise
-        self.path, self.token = turn["path"], turn["fencing_token"]
-        self._lifetime = Lifetime(lease)
-        self._entered = threading.Lock()  # The first `with` takes it for good.
 
     def _watch(self) -> None:
         """Watches the queue entry until the lock is lost or released. Every holder must call it in some thread."""
         end_when_deleted(self._lease, self._lifetime, self.path, self.token, "queue entry")
-
-    def _watched(self) -> "Lock":
-        spawn("lock", self._watch)
-        return self
 
     def _enqueue(self, wait: float, waiting: Lifetime | None = None) -> Any:
         headers = {"Content-Type": "application/octet-stream"}
@@ -138,6 +141,8 @@ class Lock(BlockingHold):
 
     def _remove_entry(self) -> None:
         """Removes the queue entry, however long that takes. It would block the lock for as long as the session."""
+        pauses = denial_pauses()
+        warned = False
         while not self._lease.reason():
             try:
                 # A request without a response could still create the entry. Once its key has an outcome, it cannot.
@@ -151,11 +156,12 @@ class Lock(BlockingHold):
             except (NoNode, BadArguments, SessionExpired):
                 return
             except HoltError as error:
-                if error.code != "auth_failed" and not self._in_doubt:
-                    log.warning("lock %r stays queued until its session ends: %s", self._lock_path, error)
-                    return
+                # Even a refusal is repeated, because a proxy's routes and a user's permissions can come back.
+                if not warned and not self._in_doubt:
+                    warned = True
+                    log.warning("cannot leave the queue of lock %r yet: %s", self._lock_path, error)
                 self._in_doubt = self._in_doubt and error.code == "auth_failed"
-                self._lease.ended.wait(MAX_BACKOFF)
+                self._lease.ended.wait(next(pauses))
 
     @property
     def lost(self) -> threading.Event:
@@ -211,9 +217,12 @@ class Lock(BlockingHold):
         if not self._entered.acquire(blocking=False):
             self.check()
             raise BadArguments(f"lock {self._lock_path} has already been entered; call lock() for each `with`")
-        if not self.held:
-            self.release()
+        try:
             self.check()
+        except BaseException:
+            with contextlib.suppress(HoltError):
+                self.release()
+            raise
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:
@@ -240,8 +249,8 @@ def end_when_deleted(lease: Lease, hold: Lifetime, path: str, token: int, noun: 
                 for event in batch:
                     missing = event.type == "reset" and all(z.stat.czxid != token for z in event.znodes)
                     if missing or event.type == "deleted":
-                        why = f" ({event.cause})" if event.cause else ""
-                        hold.end(NoNode(f"its {noun} was deleted{why}"))
+                        _end_deleted(lease, hold, noun, event.cause)
+                        return
         except (NoAuth, AuthFailed) as error:
             if isinstance(error, AuthFailed) and not rejected:
                 grace = DENIED_PAUSE
@@ -252,6 +261,17 @@ def end_when_deleted(lease: Lease, hold: Lifetime, path: str, token: int, noun: 
                 pause = DENIED_PAUSE
         except HoltError as error:
             pause = MAX_BACKOFF if isinstance(error, Unavailable) else lease.timeout
+
+
+def _end_deleted(lease: Lease, hold: Lifetime, noun: str, cause: str | None) -> None:
+    """Ends a hold whose znode is gone. If the session has ended, all its holds end together, and not one by one."""
+    message = f"its {noun} was deleted ({cause})" if cause else f"its {noun} was deleted"
+    if cause and cause.startswith("session_"):
+        reason = cause.removeprefix("session_")
+        lease.lose(
+            SessionExpired(f"session {lease.owner} has ended: {reason}; its {noun} was deleted", {"reason": reason})
+        )
+    hold.end(NoNode(message))
 
 
 @contextlib.asynccontextmanager
@@ -283,7 +303,8 @@ async def hold_async(acquire: Callable[[threading.Event], Lock]) -> AsyncIterato
     try:
         lock = await asyncio.wrap_future(acquired)
         lock.check()
-        yield lock
+        with contextlib.closing(Abandonment(lock.path, release)):
+            yield lock
     except BaseException as error:
         release()
         if acquired.done():

@@ -29,6 +29,8 @@ ZNODES_PER_PAUSE_MS = 200
 """After a subtree has been shown, further changes collect for a millisecond for each this many znodes. Showing takes
 time in proportion to the size, so this limits its share of the CPU during a burst."""
 MAX_PAUSE = 1.0
+MAX_SUPERSEDED_WAIT = 2.0
+"""How long a subtree waits for the events that bring omitted data, before it is read again. An ACL can hide them."""
 
 Scope = Literal["znode", "subtree", "document"]
 """The part of the tree that a mirror follows. The mirror of a document records only the zxid of its last change."""
@@ -57,6 +59,8 @@ class Mirror:
         self.error: HoltError | None = None  # Why the copy may be out of date.
         self.position = Position()  # The state of the copy, not counting the watch that is running.
         self.show_at = 0.0  # The earliest time at which further changes of a subtree are shown.
+        self.superseded: set[str] = set()  # The paths of a subtree whose data a later event will bring.
+        self.reread_at = math.inf  # When the changes that have not been shown stop waiting for that data.
         self._hubs = hubs
         self._show = show
         self._contents = Contents()
@@ -75,12 +79,16 @@ class Mirror:
             initial=True,
             position=self.position,
             timeout=timeout,
+            report=self._report,
         )
         with contextlib.closing(batches):
             self.apply(next(batches))
             self.show()
         self.error = None
         hub.add(self)
+
+    def _report(self, error: HoltError | None) -> None:
+        self.error = error
 
     def resume_after_fork(self) -> None:
         """Starts again in a child process, which has none of its parent's threads."""
@@ -92,19 +100,28 @@ class Mirror:
                 self.start(PATIENCE)
             except HoltError as error:
                 self._hubs.get().suspend(self, error)
+            except BaseException:  # The caller was interrupted, so the next use starts again.
+                self._process = 0
+                raise
 
     def apply(self, events: list[Event]) -> None:
         """Applies the events of one transaction.
 
         If an event has no data, the one that superseded it follows. Until then, the path keeps the data that it had,
-        even if the transaction has replaced its znode.
+        even if the transaction has replaced its znode. A subtree is then in a state that never existed, and must not
+        be shown.
         """
         deleted = Contents()
         for event in events:
             self._contents.changed_at = event.zxid
             if self._contents.changed is not None:
                 self._contents.changed.add(event.path)
+            self.superseded.discard(event.path)
+            if self.scope == "subtree" and event.type in ("created", "changed") and event.data is None:
+                self.superseded.add(event.path)
+                self.reread_at = min(self.reread_at, time.monotonic() + MAX_SUPERSEDED_WAIT)
             if event.type == "reset":
+                self.superseded.clear()
                 self._contents = Contents({znode.path: (znode.data, znode.stat.mzxid) for znode in event.znodes})
             elif event.type == "deleted" and event.path in self._contents:
                 deleted[event.path] = self._contents.pop(event.path)
@@ -115,10 +132,19 @@ class Mirror:
 
     def show(self) -> None:
         """Publishes the transactions that have been applied."""
+        self.reread_at = math.inf
         self._show(self._contents)
         self._contents.changed = set()
         if self._contents.changed_at:
             self.show_at = time.monotonic() + min(len(self._contents) // ZNODES_PER_PAUSE_MS / 1000, MAX_PAUSE)
+
+    def explain(self, failure: BaseException) -> HoltError:
+        """Returns the error for an update that has failed. A parser that calls sys.exit also closes the mirror."""
+        if isinstance(failure, SystemExit):
+            self.error = HoltError("the parser has ended the updates")
+            self.close()
+            return self.error
+        return _as_holt_error(failure)
 
     def is_past(self, event: Event) -> bool:
         """Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid."""
@@ -130,12 +156,34 @@ class Mirror:
         self._hubs.get().remove(self)
 
 
+def _as_holt_error(failure: BaseException) -> HoltError:
+    if isinstance(failure, HoltError):
+        return failure
+    error = HoltError(f"the update has failed: {failure!r}")
+    error.__cause__ = failure
+    return error
+
+
+class _ProcessLifetime(Lifetime):
+    """A lifetime that ends in a forked child. Under gevent, the parent's threads keep running there."""
+
+    def __init__(self, parent: Lifetime) -> None:
+        self._process = os.getpid()
+        super().__init__(parent)
+
+    def reason(self) -> HoltError | None:
+        if self._process != os.getpid():
+            self.end(Closed("the stream belongs to the parent process"))
+        return super().reason()
+
+
 class Hub:
     """Distributes the mirrors of one process over streams, and retries those that have failed."""
 
     def __init__(self, cluster: Cluster, lifetime: Lifetime) -> None:
         self.cluster = cluster
         self.lifetime = lifetime
+        self.running = _ProcessLifetime(lifetime)  # The lifetime of the threads.
         self.mutex = threading.RLock()  # Guards the fields below and those of the streams.
         self._streams: list[_Stream] = []
         self._suspended: list[Mirror] = []  # A thread retries them in turn, for as long as there are any.
@@ -168,28 +216,31 @@ class Hub:
                 stream.remove(mirror)
                 self.add(mirror)
 
-    def suspend(self, mirror: Mirror, error: HoltError) -> None:
-        """Takes a mirror off its stream until it can be read again, so that it does not hold up the others."""
+    def suspend(self, mirror: Mirror, error: HoltError | None) -> None:
+        """Takes a mirror off its stream until it can be read again, so that it does not hold up the others.
+
+        Without an error, that is tried at once.
+        """
         if mirror.lifetime.reason():
             return
-        mirror.error = error
-        log.warning("keeping the previous value of %r: %s", mirror.path, error)
+        if error:
+            mirror.error = error
+            log.warning("keeping the previous value of %r: %s", mirror.path, error)
         with self.mutex:
             self.remove(mirror)
             self._suspended.append(mirror)
             if len(self._suspended) == 1:
-                spawn("live value retries", self._retry)
+                spawn("live value retries", lambda: self._retry(MAX_BACKOFF if error else 0))
 
-    def _retry(self) -> None:
-        pause = MAX_BACKOFF
-        while not self.lifetime.ended.wait(pause):
+    def _retry(self, pause: float) -> None:
+        while not self.running.ended.wait(pause):
             mirror = self._suspended[0]
             failed = False
             try:
                 mirror.start()
-            except HoltError as error:
+            except BaseException as error:  # noqa: BLE001 (A parser must not end the thread that other values share.)
+                mirror.error = mirror.explain(error)
                 failed = not mirror.lifetime.reason()
-                mirror.error = error
             with self.mutex:
                 del self._suspended[0]
                 if failed:
@@ -268,19 +319,23 @@ class _Stream:
 
     def run(self) -> None:
         pause = 0.0
-        while not self._hub.lifetime.ended.wait(pause):
+        while not self._hub.running.ended.wait(pause):
             with self._hub.mutex:
                 paths = list(self.mirrors)
                 if not paths:
                     return
-                self._watch = _WatchLifetime(self._hub.lifetime)
+                self._watch = _WatchLifetime(self._hub.running)
                 position = self._oldest_position()
+                self._unshown = {mirror for mirror in self.all_mirrors() if mirror.reread_at < math.inf}
             pause = MIN_BACKOFF
             try:
                 with contextlib.suppress(Closed):
                     self._follow(paths, position)
             except HoltError as error:
                 pause = self._recover(paths, error)
+            except Exception as error:  # noqa: BLE001 (Without this thread, the values would freeze in silence.)
+                self._report(_as_holt_error(error))
+                pause = MAX_BACKOFF
             self._watch.end(Closed("the watch has ended"))
 
     def _oldest_position(self) -> Position:
@@ -300,6 +355,7 @@ class _Stream:
             documents=self._scope == "document",
             initial=True,
             position=position,
+            reread=True,
             report=self._report,
             publish=self._publish,
         )
@@ -353,7 +409,11 @@ class _Stream:
         delay = math.inf
         for mirror in list(self._unshown):
             left = mirror.show_at - time.monotonic()
-            if force or left <= 0:
+            if mirror.superseded:
+                if time.monotonic() >= mirror.reread_at:  # The connection calls this at least once per TICK.
+                    self._unshown.discard(mirror)
+                    self._hub.suspend(mirror, None)
+            elif force or left <= 0:
                 self._show(mirror)
             else:
                 delay = min(delay, left)
@@ -364,11 +424,8 @@ class _Stream:
         try:
             if not mirror.lifetime.reason():
                 mirror.show()
-        except HoltError as error:
-            self._hub.suspend(mirror, error)
-        except SystemExit:  # A parser that calls sys.exit must not end the thread that other values share.
-            mirror.error = HoltError("the parser has ended the updates")
-            mirror.close()
+        except BaseException as error:  # noqa: BLE001 (A parser must not end the thread that other values share.)
+            self._hub.suspend(mirror, mirror.explain(error))
 
     def _report(self, error: HoltError | None) -> None:
         self._error = error

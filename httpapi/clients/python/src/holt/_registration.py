@@ -24,16 +24,20 @@ class Registration(Closing, BlockingHold):
     ) -> None:
         self.path = path
         self._open_session, self._data, self._acl = open_session, data, acl
-        self._session = open_session()
         self._lost_sessions: deque[Session] = deque(maxlen=REMEMBERED_SESSIONS)
         self._lifetime = Lifetime(parent)
         try:
+            self._session = open_session()
+        except BaseException:
+            self._lifetime.end(Closed("the registration has failed"))
+            raise
+        try:
             if not self._create():  # This needs no read permission.
                 self._claim(take_over=True)
+            spawn("registration", self._maintain)
         except BaseException:
             self.close()
             raise
-        spawn("registration", self._maintain)
 
     def _create(self) -> bool:
         """Creates the znode, or returns False if it exists."""

@@ -9,7 +9,7 @@ import time
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._lifetime import PerProcess, spawn
+from ._lifetime import PerProcess, new_mutex, spawn
 
 KNOWN_ADDRESS_DELAY = 0.5
 """How long a lookup may take before connections use the addresses that are already known."""
@@ -39,7 +39,7 @@ class Resolver:
         with contextlib.suppress(ValueError):
             ipaddress.ip_address(host)
             self._numeric = True
-        self._mutex = PerProcess(threading.Lock)  # Guards the fields below.
+        self._mutex = PerProcess(new_mutex)  # Guards the fields below.
         self._in_flight: PerProcess[list[_Lookup]] = PerProcess(list)  # It has at most one element.
         self._known: list[Address] = []
         self._error: Exception | None = None  # Why the latest lookup failed.
@@ -62,16 +62,21 @@ class Resolver:
 
     def _start(self) -> _Lookup:
         """Returns the lookup in flight, or a new one."""
-        with self._mutex.get():
-            in_flight = self._in_flight.get()
-            if in_flight:
-                return in_flight[0]
-            lookup = _Lookup()
-            with contextlib.suppress(RuntimeError):  # No thread can be started while the interpreter exits.
-                spawn("lookup", lambda: self._run(lookup))
+        lookup = _Lookup()
+        try:
+            with self._mutex.get():
+                in_flight = self._in_flight.get()
+                if in_flight:
+                    return in_flight[0]
                 in_flight.append(lookup)
-                return lookup
-        self._run(lookup)
+            # Under gevent, starting a thread switches to other greenlets, so the mutex must be free.
+            spawn("lookup", lambda: self._run(lookup))
+        except RuntimeError:  # No thread can be started while the interpreter exits.
+            self._run(lookup)
+        except BaseException:  # The thread may not have started, and no later connection must wait for it.
+            with self._mutex.get():
+                self._in_flight.get().clear()
+            raise
         return lookup
 
     def _run(self, lookup: _Lookup) -> None:

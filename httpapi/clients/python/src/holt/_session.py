@@ -60,7 +60,8 @@ class Session(Znodes, Closing):
             acl=acl,
             cancel=cancel,
             owns_lease=False,
-        )._watched()
+            watch=True,
+        )
 
     def close(self) -> None:
         """Ends the session, which deletes its ephemeral znodes and releases its locks.

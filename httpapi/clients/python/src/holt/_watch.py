@@ -23,6 +23,8 @@ MAX_SILENCE = 20.0
 """A member writes to an idle stream about every 15 s. Health checks are faster, but may reach another member."""
 MAX_LEADERLESS_SILENCE = 5.0
 """Replaces MAX_SILENCE unless the member has named a leader. Without one, it may be cut off and see no changes."""
+MAX_FRUITLESS_CONNECTIONS = 3
+"""After this many connections in a row that have ended before their next message, a live value is read again."""
 
 EventType = Literal["created", "changed", "deleted", "children", "reset"]
 _EVENT_TYPES: dict[str, EventType] = {
@@ -57,6 +59,28 @@ class Position:
     lineage: str = ""
 
 
+class _LeaderStatus:
+    """Warns once if the members that serve a watch have had no leader for some time. They may be cut off."""
+
+    def __init__(self, path: str, patience: float) -> None:
+        self._path = path
+        self._patience = patience
+        self._missing: Stopwatch | None = None
+        self._warned = False
+
+    def observe(self, leader: str | None) -> Unavailable | None:
+        """Takes the leader that a member has named, and returns why the watch may be missing changes."""
+        if leader:
+            self._missing = None
+            self._warned = False
+            return None
+        self._missing = self._missing or Stopwatch()
+        if not self._warned and self._missing.elapsed() >= self._patience:
+            self._warned = True
+            log.warning("the watch of %r may be missing changes, because its member has no leader", self._path)
+        return Unavailable("the member has no leader")
+
+
 def follow(
     cluster: Cluster,
     lifetime: Lifetime,
@@ -64,6 +88,7 @@ def follow(
     recursive: bool,
     initial: bool,
     documents: bool = False,
+    reread: bool = False,
     position: Position | None = None,
     timeout: float | None = None,
     report: Callable[[HoltError | None], None] = lambda error: None,
@@ -76,6 +101,8 @@ def follow(
     `publish` runs whenever all received events have been yielded. It returns the seconds after which it must run again,
     or infinity if it has nothing left to do.
     With `documents`, events and resets carry no data, and only signal that a document must be read again.
+    With `reread`, a watch whose connections keep breaking at one position skips to a reset. A proxy may be unable to
+    pass the next message, and each new connection would make the watch seem current.
     """
     path = paths[0]
     query: dict[str, Any] = {"path": [check_path(p) for p in paths], "recursive": recursive}
@@ -84,9 +111,12 @@ def follow(
     position = position or Position()
     started, failures, began = False, 0, Stopwatch()
     warned = False
+    fruitless = 0
+    leader = _LeaderStatus(path, cluster.timeout)
     while True:
-        headers = {} if position.zxid is None else {"Last-Event-ID": f"{position.zxid:d}"}
-        if position.lineage:
+        anew = position.zxid is None or (reread and fruitless >= MAX_FRUITLESS_CONNECTIONS)
+        headers = {} if anew else {"Last-Event-ID": f"{position.zxid:d}"}
+        if position.lineage and not anew:
             headers["Holt-Lineage"] = position.lineage
         if documents:
             headers["Prefer"] = "documents"
@@ -104,7 +134,7 @@ def follow(
             continue
         failure: Unavailable | None = Unavailable(f"{response.endpoint.url} did not start the watch")
         # A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
-        reset = initial and position.zxid is None
+        reset = initial and anew
         cause = None
         znodes: list[Znode] = []
         response.connection.before_wait = publish
@@ -124,6 +154,7 @@ def follow(
                         break
                     failure, warned = None, False
                     started = True
+                    fruitless = 0 if reset else fruitless + bool(message.get("leader"))
                     position.lineage = response.stream.headers.get("Holt-Lineage", "")
                     position.zxid = zxid = message["zxid"]
                     cluster.saw(zxid)
@@ -143,8 +174,10 @@ def follow(
                         for event in message.get("events", ())
                         if event["type"] in _EVENT_TYPES
                     ]
+                if kind in ("", "bookmark"):
+                    fruitless = 0
                 if kind in ("open", "bookmark"):
-                    report(None if message.get("leader") else Unavailable("the member has no leader"))
+                    report(leader.observe(message.get("leader")))
         cluster.avoid(response.endpoint, response.sent)
         while publish and (delay := publish()) < math.inf:
             lifetime.sleep(delay)

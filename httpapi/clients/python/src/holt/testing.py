@@ -36,6 +36,20 @@ _SETTINGS = {
     "HOLT_DISK_RESERVE": "0",
 }
 _LOG_SETTINGS = {"HOLT_LOG_FORMAT": "json", "HOLT_LOG_LEVEL": "info"}  # The log reports the chosen ports.
+_CLIENT_VARIABLES = (
+    "HOLT_USER",
+    "HOLT_PASSWORD",
+    "HOLT_PASSWORD_FILE",
+    "HOLT_INHERITED_PASSWORD",
+    "HOLT_TOKEN",
+    "HOLT_TOKEN_FILE",
+    "HOLT_INHERITED_TOKEN",
+    "HOLT_CA",
+    "HOLT_CERT",
+    "HOLT_KEY",
+    "HOLT_SESSION",
+)
+"""The variables that belong to the developer's own cluster, apart from HOLT_ENDPOINTS."""
 
 # The supervisor is the server's parent. Its input ends when the test runner does, even after SIGKILL.
 _SUPERVISOR = """
@@ -182,13 +196,15 @@ def holt_options() -> dict[str, Any]:
 
 
 def holt_server(request: Any, monkeypatch: Any, holt_options: dict[str, Any]) -> Iterator[Server]:
-    """A new holt server for one test. HOLT_ENDPOINTS names it, so that `holt.Client()` connects to it."""
+    """A new holt server for one test. HOLT_ENDPOINTS names it, and the developer's login is unset."""
     options = dict(holt_options)
     for marker in reversed(list(request.node.iter_markers("holt"))):
         if marker.args:
             raise TypeError("pytest.mark.holt takes only keyword arguments, such as seed=")
         options.update(marker.kwargs)
     with Server(**options) as server:
+        for name in _CLIENT_VARIABLES:
+            monkeypatch.delenv(name, raising=False)
         monkeypatch.setenv("HOLT_ENDPOINTS", server.url)
         yield server
 
