@@ -23,6 +23,10 @@ const MAX_TIMEOUT = 24 * 60 * 60 * 1000;
 const MAX_LOST_SESSIONS = 1000;
 export const DEFAULT_ENDPOINT = "127.0.0.1:7070";
 
+export function warnOnConsole(message: string): void {
+  console.warn(`holt: ${message}`);
+}
+
 /** Times are in milliseconds. */
 export interface ClientOptions extends Login {
   /** The URLs of all members, as a list or separated by commas. The default is http://127.0.0.1:7070. */
@@ -33,7 +37,7 @@ export interface ClientOptions extends Login {
   timeout?: number;
   /** How long the locks and registrations of a dead process outlive it. The default is 30 s. */
   sessionTimeout?: number;
-  /** A label for this client's sessions and jobs, which operators see. */
+  /** A label for this client's sessions and jobs, which operators see. In Node, the default is HOST:PID. */
   name?: string;
   /** Receives problems that the client handles in the background. The default is console.warn. */
   onWarning?: (message: string) => void;
@@ -53,7 +57,7 @@ export class Client extends Znodes implements AsyncDisposable {
 
   constructor(options: ClientOptions = {}, platform: Platform = webPlatform) {
     if (typeof options !== "object" || Array.isArray(options)) throw new TypeError("expected options such as { endpoints }");
-    const { timeout = 15_000, sessionTimeout = 30_000, onWarning = (message) => console.warn(`holt: ${message}`) } = options;
+    const { timeout = 15_000, sessionTimeout = 30_000, onWarning = warnOnConsole } = options;
     if (![timeout, sessionTimeout].every((ms) => ms > 0 && ms <= MAX_TIMEOUT)) {
       throw new RangeError("timeout and sessionTimeout must be positive numbers of milliseconds, and at most one day");
     }
@@ -69,8 +73,8 @@ export class Client extends Znodes implements AsyncDisposable {
     this.#closer = new Closer(cluster);
     this.#hub = new Hub(cluster, lifetime);
     this.#sessionTimeout = sessionTimeout;
-    this.#name = options.name;
-    this.#worker = new Worker(() => this.#openLease(), options.name ?? platform.processName ?? "");
+    this.#name = options.name ?? platform.processName;
+    this.#worker = new Worker(() => this.#openLease(), this.#name ?? "");
   }
 
   async #openLease(signal?: AbortSignal, timeout = this.#sessionTimeout): Promise<Lease> {

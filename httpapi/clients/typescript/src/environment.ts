@@ -1,6 +1,7 @@
 // The settings that the `holt` command takes from its environment.
 
 import { readFileSync, statSync } from "node:fs";
+import { hostname } from "node:os";
 
 import type { Login } from "./credentials.js";
 
@@ -8,6 +9,14 @@ export interface TlsOptions {
   ca?: string | Uint8Array;
   cert?: string | Uint8Array;
   key?: string | Uint8Array;
+}
+
+/** Leaves room for the process ID in the name of a session. */
+const MAX_HOST_LENGTH = 100;
+
+/** Returns HOST:PID, the default name of sessions and workers. */
+export function processName(): string {
+  return `${hostname().replace(/[^ -~]/g, "?").slice(0, MAX_HOST_LENGTH)}:${process.pid}`;
 }
 
 /** Returns the secret in a file, without a byte order mark or a line ending. */
@@ -51,6 +60,13 @@ export function loginFromEnv(given: Login): Login & { tokenFile?: string } {
   return { tokenFile };
 }
 
+/** Reports the variables that look like a login, for a client that has none. */
+export function warnOfIgnoredSecrets(warn: (message: string) => void): void {
+  for (const name of ["HOLT_TOKEN", "HOLT_PASSWORD"]) {
+    if (variable(name)) warn(`ignoring ${name}; put the secret into a file, and name that file in ${name}_FILE`);
+  }
+}
+
 function passwordOf(user: string): string {
   const inherited = user === variable("HOLT_USER") ? variable("HOLT_INHERITED_PASSWORD") : undefined;
   const password = readNamed("HOLT_PASSWORD_FILE", firstLine) ?? inherited;
@@ -59,15 +75,23 @@ function passwordOf(user: string): string {
   return password;
 }
 
+/** Reads a PEM file. Like the command, it accepts UTF-16, indentation, any line endings and joined files. */
+function readPem(path: string): string {
+  const text = readFileSync(path, "latin1").replace(/[^ -~\r\n]/g, "").replaceAll("----------BEGIN ", "-----\n-----BEGIN ");
+  return text.split(/[\r\n]+/).map((line) => line.trim()).filter(Boolean).join("\n");
+}
+
 /** Completes the TLS settings. Each given one replaces its variable. */
 export function tlsFromEnv(given: TlsOptions | undefined): TlsOptions | undefined {
   const tls = { ...given };
   for (const [option, name] of [["ca", "HOLT_CA"], ["cert", "HOLT_CERT"], ["key", "HOLT_KEY"]] as const) {
-    const pem = tls[option] ?? readNamed(name, (path) => readFileSync(path));
+    const pem = tls[option] ?? readNamed(name, readPem);
     // Node would take an empty CA bundle for a request to trust its own CAs.
     if (pem?.length === 0) throw new TypeError(`tls.${option} (${name}) is empty`);
     if (pem !== undefined) tls[option] = pem;
   }
   if ((tls.cert === undefined) !== (tls.key === undefined)) throw new TypeError("HOLT_CERT and HOLT_KEY must be set together");
+  // The command also trusts a CA that is not a root.
+  if (tls.ca !== given?.ca) Object.assign(tls, { allowPartialTrustChain: true });
   return given || Object.keys(tls).length > 0 ? tls : undefined;
 }

@@ -8,6 +8,14 @@ export interface Problem {
   [field: string]: unknown;
 }
 
+/** The key under which the prototype of each class below has its name. All copies of this module share the symbol. */
+const KIND = Symbol.for("holt-client.error");
+
+/** Returns the name of one of the classes below, or undefined for a program's own subclass. */
+function ownKind({ prototype }: { prototype: object }): string | undefined {
+  return Object.getOwnPropertyDescriptor(prototype, KIND)?.value as string | undefined;
+}
+
 /** A call failed. A write was not applied, unless this is OutcomeUnknown or SessionExpired with `applied` set. */
 export class HoltError extends Error {
   static readonly code: string = "unexpected_response";
@@ -18,9 +26,19 @@ export class HoltError extends Error {
   /** The idempotency key of a write that is worth retrying. Repeat the call with the option `key` within five minutes. */
   declare key?: string | undefined;
 
+  /**
+   * Also recognizes the errors of another copy of this module. Next.js, for example, bundles it once for each entry point.
+   * @internal
+   */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (Function.prototype[Symbol.hasInstance].call(this, value)) return true;
+    if (typeof value !== "object" || value === null || !(KIND in value)) return false;
+    return this === HoltError || value[KIND] === ownKind(this);
+  }
+
   constructor(message: string, options: { problem?: Problem; cause?: unknown } = {}) {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
-    this.name = new.target.name;
+    this.name = ownKind(new.target) ?? new.target.name;
     this.problem = options.problem ?? {};
     this.code = this.problem.code ?? new.target.code;
   }
@@ -106,3 +124,24 @@ export class WaitTimeout extends HoltError {
 export class Closed extends HoltError {
   static override readonly code = "closed";
 }
+
+// A minifier renames classes, but not the keys of an object.
+const KINDS = {
+  HoltError,
+  BadArguments,
+  AuthFailed,
+  NoAuth,
+  NoNode,
+  NodeExists,
+  NotEmpty,
+  BadVersion,
+  SessionExpired,
+  Unavailable,
+  OutcomeUnknown,
+  LockTimeout,
+  LockLost,
+  ClaimLost,
+  WaitTimeout,
+  Closed,
+};
+for (const [name, { prototype }] of Object.entries(KINDS)) Object.defineProperty(prototype, KIND, { value: name });

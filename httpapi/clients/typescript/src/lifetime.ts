@@ -2,6 +2,7 @@ import { Closed } from "./errors.js";
 
 export const MIN_BACKOFF = 50;
 export const MAX_BACKOFF = 1000;
+const MAX_DENIAL_PAUSE = 10_000;
 
 /**
  * Measures time by the monotonic clock or the wall clock, whichever has advanced more. The monotonic clock stops while
@@ -110,6 +111,11 @@ export class Lifetime {
 /** Returns the pause before the next attempt. It is random, because all clients of a failed member retry at once. */
 export function backoff(failures: number): number {
   return Math.min(MIN_BACKOFF * 2 ** failures, MAX_BACKOFF) * (0.5 + Math.random() / 2);
+}
+
+/** Returns the growing pause between the attempts of a release that is being denied. Each adds a line to the audit log. */
+export function denialPause(earlierDenials: number): number {
+  return Math.min(MAX_BACKOFF * 2 ** earlierDenials, MAX_DENIAL_PAUSE);
 }
 
 /** Returns 128 random bits in hexadecimal. */

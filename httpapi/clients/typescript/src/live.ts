@@ -55,7 +55,7 @@ export class Live<T> implements AsyncIterable<T>, Disposable {
     this.#mirror.tooLarge = "error" in update && update.error instanceof HoltError && update.error.code === "too_large";
     if ("error" in update) {
       if (!this.#started) throw update.error;
-      this.#unusable = update.error;
+      this.#unusable = update.error || new HoltError(`the parser threw ${messageOf(update.error) || "an empty string"}`);
       cluster.warn(`keeping the previous value: ${messageOf(update.error)}`);
       return;
     }

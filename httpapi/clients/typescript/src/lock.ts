@@ -2,7 +2,7 @@ import { messageOf } from "./cluster.js";
 import { type Data, toBytes } from "./encoding.js";
 import { AuthFailed, BadArguments, LockLost, LockTimeout, NoAuth, NoNode, OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
 import type { Lease } from "./lease.js";
-import { backoff, Lifetime, MAX_BACKOFF, randomName, Stopwatch } from "./lifetime.js";
+import { backoff, denialPause, Lifetime, MAX_BACKOFF, randomName, Stopwatch } from "./lifetime.js";
 import { follow } from "./watch.js";
 import { type Abortable, type AclOptions, Transaction } from "./znodes.js";
 
@@ -95,6 +95,7 @@ export class QueueEntry {
 
   /** Removes the entry, however long that takes. It would block the lock for as long as the session. */
   async #remove(): Promise<void> {
+    let denials = 0;
     while (!this.lease.hasEnded()) {
       try {
         // A request without a response could still create the entry. Once its key has an outcome, it cannot.
@@ -102,9 +103,15 @@ export class QueueEntry {
         return await this.dequeue();
       } catch (error) {
         if ([NoNode, BadArguments, SessionExpired].some((kind) => error instanceof kind)) return;
-        if ([Unavailable, OutcomeUnknown, AuthFailed].some((kind) => error instanceof kind)) await this.lease.sleep(MAX_BACKOFF);
-        else if (this.#inDoubt) this.#inDoubt = false;
-        else return this.lease.cluster.warn(`lock ${this.lockPath} stays queued until its session ends: ${messageOf(error)}`);
+        if (error instanceof Unavailable || error instanceof OutcomeUnknown) {
+          await this.lease.sleep(MAX_BACKOFF);
+        } else if (this.#inDoubt && !(error instanceof AuthFailed)) {
+          this.#inDoubt = false;
+        } else {
+          // Even a refusal is repeated, because a proxy's routes and a user's permissions can come back.
+          if (denials === 0) this.lease.cluster.warn(`cannot leave the queue of lock ${this.lockPath} yet: ${messageOf(error)}`);
+          await this.lease.sleep(denialPause(denials++));
+        }
       }
     }
   }

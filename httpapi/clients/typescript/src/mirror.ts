@@ -2,7 +2,7 @@
 
 import { type Cluster, encodeQueryValue, messageOf } from "./cluster.js";
 import { HoltError, NoAuth } from "./errors.js";
-import { Lifetime, MAX_BACKOFF, MIN_BACKOFF } from "./lifetime.js";
+import { Lifetime, MAX_BACKOFF, MIN_BACKOFF, startTimer } from "./lifetime.js";
 import { follow, type Position, type WatchEvent } from "./watch.js";
 
 /** The most paths that a member accepts for one stream. */
@@ -21,6 +21,8 @@ const MIN_WATCH_TIME = 200;
  */
 const ZNODES_PER_PAUSE_MS = 200;
 const MAX_PAUSE = 1000;
+/** How long a subtree waits for the events that bring omitted data, before it is read again. An ACL can hide them. */
+const MAX_SUPERSEDED_WAIT = 2000;
 
 /** The part of the tree that a mirror follows. The mirror of a document records only the zxid of its last change. */
 export type Scope = "znode" | "subtree" | "document";
@@ -59,6 +61,10 @@ export class Mirror {
   tooLarge = false;
   /** The earliest time at which further changes of a subtree are shown. */
   showAt = 0;
+  /** The paths of a subtree whose data a later event will bring. */
+  readonly superseded = new Set<string>();
+  /** Ends the wait for that data. It runs until the changes are shown. */
+  rereadTimer: ReturnType<typeof setTimeout> | undefined;
   #contents = new Map<string, Content>();
   #changes: Changes = { changedAt: 0 };
 
@@ -71,14 +77,18 @@ export class Mirror {
 
   /**
    * Applies the events of one transaction. If an event has no data, the one that superseded it follows. Until then,
-   * the path keeps the data that it had, even if the transaction has replaced its znode.
+   * the path keeps the data that it had, even if the transaction has replaced its znode. A subtree is then in a state that
+   * never existed, and must not be shown.
    */
   apply(events: WatchEvent[]): void {
     const deleted = new Map<string, Content | undefined>();
     for (const { type, path, zxid, text, znodes } of events) {
       this.#changes.changedAt = zxid;
       this.#changes.paths?.add(path);
+      this.superseded.delete(path);
+      if (this.scope === "subtree" && (type === "created" || type === "changed") && text === undefined) this.superseded.add(path);
       if (znodes) {
+        this.superseded.clear();
         this.#changes = { changedAt: 0 };
         this.#contents = new Map(znodes.map((znode) => [znode.path, { text: znode.text, zxid: znode.stat.mzxid }]));
       } else if (type === "deleted") {
@@ -93,11 +103,17 @@ export class Mirror {
 
   /** Publishes the transactions that have been applied. */
   async show(): Promise<void> {
+    this.stopWaiting();
     const changes = this.#changes;
     this.#changes = { changedAt: changes.changedAt, paths: new Set() };
     await this.view(this.#contents, changes);
     const pause = Math.min(Math.floor(this.#contents.size / ZNODES_PER_PAUSE_MS), MAX_PAUSE);
     if (changes.changedAt) this.showAt = performance.now() + pause;
+  }
+
+  stopWaiting(): void {
+    clearTimeout(this.rereadTimer);
+    this.rereadTimer = undefined;
   }
 
   /** Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid. */
@@ -122,7 +138,8 @@ export class Hub {
   async start(mirror: Mirror): Promise<void> {
     mirror.position = {};
     const { lifetime, path, scope, position } = mirror;
-    const batches = follow(this.cluster, lifetime, [path], { ...watchOptions(scope), position, queued: true });
+    const report = (error: unknown) => (mirror.error = error);
+    const batches = follow(this.cluster, lifetime, [path], { ...watchOptions(scope), position, queued: true, report });
     const first = await batches.next();
     await batches.return();
     mirror.apply(first.value ?? []);
@@ -141,6 +158,7 @@ export class Hub {
   }
 
   remove(mirror: Mirror): void {
+    mirror.stopWaiting();
     this.#suspended.delete(mirror);
     for (const stream of this.#streams) {
       stream.remove(mirror);
@@ -166,6 +184,12 @@ export class Hub {
     this.#suspended.add(mirror);
     if (!this.#retrying) void this.#retry();
     this.cluster.warn(`keeping the previous value of ${JSON.stringify(mirror.path)}: ${messageOf(error)}`);
+  }
+
+  /** Replaces the state of a mirror that has waited in vain for omitted data. */
+  reread(mirror: Mirror): void {
+    this.remove(mirror);
+    this.start(mirror).catch((error: unknown) => this.suspend(mirror, error));
   }
 
   async #retry(): Promise<void> {
@@ -271,6 +295,7 @@ class Stream {
     const options = {
       ...watchOptions(this.scope),
       position,
+      reread: true,
       report: (error: unknown) => this.#report(error),
       publish: () => this.#publish(),
     };
@@ -302,9 +327,14 @@ class Stream {
     for (const mirror of this.mirrors.get(path) ?? []) {
       if (this.#added.has(mirror) || events.every((event) => mirror.isPast(event))) continue;
       mirror.apply(events);
-      // A parser sees every change, and a reset must be visible before it clears the error.
-      if (this.scope === "subtree" && events[0]?.type !== "reset") this.#unshown.add(mirror);
-      else await this.#show(mirror);
+      if (mirror.superseded.size > 0) {
+        this.#unshown.delete(mirror);
+        mirror.rereadTimer ??= startTimer(() => this.hub.reread(mirror), MAX_SUPERSEDED_WAIT, { background: true });
+      } else if (this.scope === "subtree" && events[0]?.type !== "reset") {
+        this.#unshown.add(mirror);
+      } else {
+        await this.#show(mirror); // A parser sees every change, and a reset must be visible before it clears the error.
+      }
     }
   }
 

@@ -5,14 +5,13 @@ import { statSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import type { LookupFunction, Socket } from "node:net";
-import { hostname } from "node:os";
 import timers from "node:timers/promises";
 import nodeTls, { type TLSSocket } from "node:tls";
 
-import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
+import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT, warnOnConsole } from "./client.js";
 import { bearer } from "./credentials.js";
 import { splitEndpoints } from "./endpoints.js";
-import { firstLine, loginFromEnv, tlsFromEnv, type TlsOptions } from "./environment.js";
+import { firstLine, loginFromEnv, processName, tlsFromEnv, type TlsOptions, warnOfIgnoredSecrets } from "./environment.js";
 import { startTimer } from "./lifetime.js";
 import { type HttpRequest, type HttpResponse, LookupPending, NotSent, type Platform } from "./platform.js";
 
@@ -61,6 +60,7 @@ export class Client extends WebClient {
     const listed = (process.env.HOLT_ENDPOINTS ?? "").split(",").filter((url) => url.trim());
     const endpoints = options.endpoints ?? (listed.length > 0 ? listed : DEFAULT_ENDPOINT);
     const login = options.token === undefined && options.tokenFile === undefined ? loginFromEnv(options) : {};
+    if ("token" in login && login.token === undefined) warnOfIgnoredSecrets(options.onWarning ?? warnOnConsole);
     const tls = tlsFromEnv(options.tls);
     if (tls && !options.tls) optionalTls.add(tls);
     return new this({ ...options, ...login, endpoints, tls });
@@ -95,7 +95,7 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
     }
   };
   return {
-    processName: `${hostname()}:${process.pid}`,
+    processName: processName(),
     requiresSync: Boolean(sync),
     send(url, request) {
       const { origin } = new URL(url);

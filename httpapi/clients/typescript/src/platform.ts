@@ -23,7 +23,7 @@ export interface HttpResponse {
 
 /** The parts of the client that differ between Node and browsers. */
 export interface Platform {
-  /** The label of a worker whose client has no name. */
+  /** The label of the sessions and jobs of a client that has no name. */
   readonly processName?: string;
   /** Whether nothing may be read until a sync has succeeded. */
   readonly requiresSync?: boolean;

@@ -11,6 +11,8 @@ const MAX_SILENCE = 20_000;
 const MAX_LEADERLESS_SILENCE = 5000;
 /** How long a stream may process a burst before it lets timers run, which renew the sessions. */
 const MAX_BUSY_TIME = 10;
+/** After this many connections in a row that have ended before their next message, a live value is read again. */
+const MAX_FRUITLESS_CONNECTIONS = 3;
 const LOST_DATA_ADVICE = "if the cluster was rebuilt, restore its backup; if its data was wiped on purpose, restart the client";
 
 /** A change to a znode. The type "reset" means that changes may have been missed, so the state must be reread. */
@@ -48,6 +50,11 @@ interface FollowOptions extends WatchOptions {
   position?: Position;
   /** Events and resets carry no data, and only signal that a document must be read again. */
   documents?: boolean;
+  /**
+   * Skips to a reset if the connections keep breaking at one position. A proxy may be unable to pass the next message, and
+   * each new connection would make the watch seem current.
+   */
+  reread?: boolean;
   /** Opens the stream through the queue of calls. */
   queued?: boolean;
   /** Receives the reason whenever the watch may be missing changes, and undefined when it is known to be current. */
@@ -73,6 +80,32 @@ interface Message extends EncodedZnode {
   events?: (EncodedData & { type: string; path: string; cause?: string })[];
 }
 
+/** Warns once if the members that serve a watch have had no leader for some time. They may be cut off. */
+class LeaderStatus {
+  #missing: Stopwatch | undefined;
+  #warned = false;
+
+  constructor(
+    readonly cluster: Cluster,
+    readonly path: string,
+  ) {}
+
+  /** Takes the leader that a member has named, and returns why the watch may be missing changes. */
+  observe(leader: string | undefined): Unavailable | undefined {
+    if (leader) {
+      this.#missing = undefined;
+      this.#warned = false;
+      return undefined;
+    }
+    this.#missing ??= new Stopwatch();
+    if (!this.#warned && this.#missing.elapsed >= this.cluster.timeout) {
+      this.#warned = true;
+      this.cluster.warn(`the watch of ${JSON.stringify(this.path)} may be missing changes, because its member has no leader`);
+    }
+    return new Unavailable("the member has no leader");
+  }
+}
+
 /** Yields the events of each transaction. The first list, which may be empty, means that the watch has started. */
 export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: string[], options: FollowOptions) {
   const [path = "/"] = paths;
@@ -81,9 +114,12 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
   const position = options.position ?? { zxid: options.since };
   let started = false;
   let warned = false;
+  let fruitless = 0;
+  const leader = new LeaderStatus(cluster, path);
   for (let failures = 0; ; ) {
-    const headers: Record<string, string> = position.zxid === undefined ? {} : { "Last-Event-ID": String(position.zxid) };
-    if (position.lineage) headers["Holt-Lineage"] = position.lineage;
+    const anew = position.zxid === undefined || (options.reread === true && fruitless >= MAX_FRUITLESS_CONNECTIONS);
+    const headers: Record<string, string> = anew ? {} : { "Last-Event-ID": String(position.zxid) };
+    if (position.lineage && !anew) headers["Holt-Lineage"] = position.lineage;
     if (options.documents) headers.Prefer = "documents";
     const connected = new Stopwatch();
     const seen = position.zxid ?? cluster.zxid;
@@ -103,7 +139,7 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
     }
     let failure: string | undefined = `${response.endpoint.url} did not start the watch`;
     // A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
-    let reset: { znodes: Znode[]; cause?: string } | undefined = options.initial && position.zxid === undefined ? { znodes: [] } : undefined;
+    let reset: { znodes: Znode[]; cause?: string } | undefined = options.initial && anew ? { znodes: [] } : undefined;
     for await (const [kind, message] of messages(cluster, response, options)) {
       lifetime.check();
       if (kind === "reset") {
@@ -120,6 +156,8 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
         }
         [failure, warned] = [undefined, false];
         started = true;
+        if (reset) fruitless = 0;
+        else if (message.leader) fruitless++;
         position.lineage = response.http.header("holt-lineage");
         position.zxid = message.zxid;
         cluster.saw(message.zxid);
@@ -130,7 +168,11 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
         cluster.saw(message.zxid);
         yield parseEvents(message);
       }
-      if (kind === "open" || kind === "bookmark") options.report?.(message.leader ? undefined : new Unavailable("the member has no leader"));
+      if (kind === "" || kind === "bookmark") fruitless = 0;
+      if (kind === "open" || kind === "bookmark") {
+        const status = leader.observe(message.leader);
+        options.report?.(status);
+      }
     }
     lifetime.check();
     cluster.endpoints.avoid(response.endpoint, response.sent);
