@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -24,6 +25,8 @@ const DefaultEndpoint = "http://127.0.0.1:7070"
 //   - HOLT_SYNC=required selects RequireSync, unless cfg selects TrySync.
 //   - HOLT_DISCOVER=true turns on DiscoverMembers.
 //
+// If it finds no login, but HOLT_TOKEN or HOLT_PASSWORD is set, it warns through cfg.Logger or else the default logger.
+//
 // It never prompts for a password. It ignores HOLT_SESSION, which a program can pass to [Client.As].
 func NewFromEnv(cfg Config) (*Client, error) {
 	if len(cfg.Endpoints) == 0 {
@@ -40,7 +43,20 @@ func NewFromEnv(cfg Config) (*Client, error) {
 	if err := cmp.Or(cfg.loginFromEnv(), cfg.syncFromEnv(), cfg.discoveryFromEnv()); err != nil {
 		return nil, fmt.Errorf("client configuration: %w", err)
 	}
+	cfg.warnOfIgnoredSecrets()
 	return New(cfg)
+}
+
+// warnOfIgnoredSecrets reports the variables that look like a login, if the client has none.
+func (cfg *Config) warnOfIgnoredSecrets() {
+	if cfg.User != "" || cfg.usesToken() {
+		return
+	}
+	for _, name := range []string{"HOLT_TOKEN", "HOLT_PASSWORD"} {
+		if os.Getenv(name) != "" {
+			cmp.Or(cfg.Logger, slog.Default()).Warn("ignoring " + name + "; put the secret into a file, and name that file in " + name + "_FILE")
+		}
+	}
 }
 
 func endpointsFromEnv() (endpoints []string) {

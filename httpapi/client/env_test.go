@@ -2,6 +2,7 @@ package client
 
 import (
 	"crypto/tls"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -54,5 +55,20 @@ func TestNewFromEnvFillsOnlyWhatTheProgramLeavesUnset(t *testing.T) {
 				t.Errorf("NewFromEnv() has the configuration %+v, want %+v or the error %q", got, tt.want, tt.err)
 			}
 		})
+	}
+}
+
+func TestNewFromEnvNamesTheVariableForAnIgnoredSecret(t *testing.T) {
+	t.Setenv("HOLT_TOKEN", "sesame")
+	for _, user := range []string{"", "ann"} {
+		var log strings.Builder
+		c, err := NewFromEnv(Config{User: user, Password: user, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Close()
+		if got := log.String(); strings.Contains(got, "HOLT_TOKEN_FILE") != (user == "") || strings.Contains(got, "sesame") {
+			t.Errorf("with the user %q, NewFromEnv() logged %q, want HOLT_TOKEN_FILE only without a login, and never the secret", user, got)
+		}
 	}
 }

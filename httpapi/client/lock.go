@@ -29,6 +29,8 @@ const (
 	entryWatchDelay = time.Second
 	// deniedPause is the pause between reads of a queue entry that the holder may not read. Each adds a line to the audit log.
 	deniedPause = time.Minute
+	// maxDenialPause is the longest pause between the attempts of a release that is being denied.
+	maxDenialPause = 10 * time.Second
 )
 
 // LockOptions specifies how a session acquires a lock. The zero value waits for an exclusive lock.
@@ -284,11 +286,19 @@ func (h *Held) abandonEntry(ctx context.Context, answered bool) {
 		}
 		for round := 0; h.session.Err() == nil; round++ {
 			_, err := h.session.client.do(inFlight, h.newCall(http.MethodDelete))
-			if err == nil || errors.Is(err, NoNode) || !pause(ctx, round, 0) {
+			if err == nil || errors.Is(err, NoNode) || !pause(ctx, round, denialPause(err, round)) {
 				break
 			}
 		}
 	}
+}
+
+// denialPause returns the growing pause before a release that was denied is repeated, and 0 after any other error.
+func denialPause(err error, round int) time.Duration {
+	if !errors.Is(err, NoAuth) {
+		return 0
+	}
+	return min(maxBackoff<<min(round, 10), maxDenialPause)
 }
 
 // Locked is the error code for a lock that is not available when LockOptions.Try is set.

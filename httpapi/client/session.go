@@ -6,8 +6,12 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"holt/httpapi/wire"
 )
@@ -71,11 +75,31 @@ type Session struct {
 
 // OpenSession opens a session and starts renewing it. The server clamps timeout to its limits, and 0 selects the
 // server's default. ctx bounds only the opening. If the response is lost, the session expires by itself.
+// The session's name is HOST:PID, except on a Keyed client.
 //
 // On a Keyed client, OpenSession returns the session that was previously opened with that key, or SessionExpired if
 // that session has ended. The key must therefore be kept as secret as the session's ID.
 func (c *Client) OpenSession(ctx context.Context, timeout time.Duration) (*Session, error) {
-	return c.OpenNamedSession(ctx, "", timeout)
+	if c.key != "" { // Another process may repeat the request, which must then be identical.
+		return c.OpenNamedSession(ctx, "", timeout)
+	}
+	return c.OpenNamedSession(ctx, processName(), timeout)
+}
+
+// maxHostBytes leaves room for the process ID in the name of a session.
+const maxHostBytes = 100
+
+// processName returns HOST:PID as a valid name of a session, or "" if the host has no name.
+func processName() string {
+	host, err := os.Hostname()
+	if err != nil {
+		return ""
+	}
+	host = strings.ToValidUTF8(host[:min(len(host), maxHostBytes)], "")
+	if strings.ContainsFunc(host, unicode.IsControl) {
+		return ""
+	}
+	return host + ":" + strconv.Itoa(os.Getpid())
 }
 
 // OpenNamedSession is like OpenSession, but gives the session a name such as "billing-7", which appears in session

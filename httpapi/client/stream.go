@@ -61,6 +61,8 @@ type stream struct {
 	hasLeader     atomic.Bool   // whether the current connection's latest Open or Bookmark named a leader
 	retry         time.Duration // the pause that the server requested
 	heard         bool          // whether the current connection has delivered a message
+	wasCurrent    bool          // whether the current connection has ever named a leader
+	inCaller      time.Duration // the time that the caller has spent on the messages
 	rejected      time.Time     // when the login first failed since the last message; zero if it has not
 	done          bool          // whether the stream has ended
 }
@@ -68,8 +70,8 @@ type stream struct {
 // run reconnects until the stream has ended.
 func (s *stream) run(ctx context.Context) {
 	began, endpoint, failed := time.Now(), s.endpoints.list()[0], 0
-	lastHeard, warned := began, false
-	var cause *Error               // why no connection has delivered a message since lastHeard
+	lastCurrent, warned := began, false
+	var cause *Error               // why no connection has delivered a message since the last that did
 	resolving := map[string]bool{} // the endpoints whose latest connection has left its lookup running
 	var foreign foreignStreak
 	for {
@@ -82,10 +84,13 @@ func (s *stream) run(ctx context.Context) {
 		}
 		connected := time.Now()
 		s.heard = false
+		s.wasCurrent = false
 		s.hasLeader.Store(false)
 		err := s.connectWithLogin(ctx, endpoint)
+		if s.wasCurrent || s.heard && s.partial { // A state comes before the name of the leader.
+			lastCurrent, warned = time.Now(), false
+		}
 		if s.heard {
-			lastHeard, warned = time.Now(), false
 			cause = nil
 		} else if err != nil && ctx.Err() == nil {
 			cause = bestCause(cause, err)
@@ -105,7 +110,7 @@ func (s *stream) run(ctx context.Context) {
 		case !err.retryElsewhere, !s.opened && foreign.exhausts(&s.endpoints, err):
 			s.yield(Message{}, err)
 			return
-		case !s.opened && s.openTimedOut(err, time.Since(began), len(resolving) > 0):
+		case !s.opened && s.openTimedOut(err, time.Since(began)-s.inCaller, len(resolving) > 0):
 			s.yield(Message{}, bestCause(cause, err))
 			return
 		}
@@ -116,9 +121,9 @@ func (s *stream) run(ctx context.Context) {
 		if !s.heard {
 			s.reportStatus(bestCause(cause, err))
 		}
-		if !warned && time.Since(lastHeard) >= s.timeout {
+		if !warned && time.Since(lastCurrent) >= s.timeout {
 			warned = true
-			s.log.Warn("the watch cannot reach any member and keeps trying", "error", bestCause(cause, err))
+			s.warnOfOutage(bestCause(cause, err))
 		}
 		if s.partial {
 			s.partial, s.repositioning = false, false
@@ -145,6 +150,15 @@ func (s *stream) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// warnOfOutage logs that no connection has been current for a long time.
+func (s *stream) warnOfOutage(cause *Error) {
+	if s.heard {
+		s.log.Warn("the watch may be missing changes, because its member has no leader", "endpoint", cause.Endpoint)
+		return
+	}
+	s.log.Warn("the watch cannot reach any member and keeps trying", "error", cause)
 }
 
 // contextError returns the error for a stream whose context has ended. cause is nil unless the stream was disconnected.
@@ -240,6 +254,7 @@ func (s *stream) handleMessage(kind Kind, id string, text []byte) *Error {
 	}
 	if kind == Open || kind == Bookmark {
 		s.hasLeader.Store(m.Leader != "")
+		s.wasCurrent = s.wasCurrent || m.Leader != ""
 		defer s.reportLeader()
 	}
 	if !s.advance(&m, id) {
@@ -295,6 +310,8 @@ func (s *stream) advance(m *Message, id string) bool {
 
 // deliver passes a message to the caller.
 func (s *stream) deliver(m Message) {
+	began := time.Now()
+	defer func() { s.inCaller += time.Since(began) }()
 	if !s.yield(m, nil) || m.Kind == Ended || s.once && (m.Kind == Changed || m.Kind == Reset) {
 		s.done = true
 	}

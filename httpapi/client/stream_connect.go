@@ -23,6 +23,7 @@ import (
 // connection is an error, an idle connection times out, a truncated message is recognized, and the library's goroutine
 // is waited for.
 func (s *stream) connect(ctx context.Context, endpoint string) *Error {
+	watching := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer s.monitorEndpoint(endpoint, s.silenceTimeout(s.lease), cancel)()
@@ -32,10 +33,12 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	lib := s.newSSEClient(endpoint, cancel)
 	go func() {
 		defer close(events)
+		ahead := readAhead{out: events}
 		result <- lib.SubscribeWithContext(ctx, "", func(e *sse.Event) {
 			// Once one message is dropped, all later ones must be, or the watch would resume after a gap.
 			if ctx.Err() == nil {
-				events <- e
+				s.heardFrom(endpoint)
+				ahead.add(e)
 			}
 		})
 	}()
@@ -45,7 +48,9 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 		}
 	}()
 	for e := range events {
-		s.heardFrom(endpoint)
+		if err := watching.Err(); err != nil { // Much of a state may still be queued.
+			return noResponseError(s.q, endpoint, true, err)
+		}
 		if !s.heard && s.first.mode != NoSync {
 			s.noteServed(s.q)
 			s.moveCalls(endpoint, endpoint, began) // A handler of the events should start at the member that sent them.
@@ -59,6 +64,43 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 		}
 	}
 	return s.connectionError(ctx, endpoint, <-result)
+}
+
+// maxReadAhead is the size in bytes of the State messages that may await a slow caller. Beyond it, the connection is read
+// at the caller's pace.
+const maxReadAhead = 256 << 20
+
+// readAhead lets a connection read a state faster than the caller takes it. A member cuts off a slow reader, and a state
+// cannot be resumed, so that caller would never get all of it. Other messages are not queued, because they can be resumed.
+type readAhead struct {
+	out   chan<- *sse.Event
+	queue []*sse.Event
+	bytes int // the size of the data in queue
+}
+
+// add queues an event. For a State within maxReadAhead, it sends only the events that the receiver is ready for. Otherwise
+// it blocks.
+func (r *readAhead) add(e *sse.Event) {
+	// The library can report a comment as an empty event. It must not end the reading ahead.
+	canWait := Kind(e.Event) == State || len(r.queue) > 0 && len(e.Event)+len(e.Data) == 0
+	r.queue = append(r.queue, e)
+	r.bytes += len(e.Data)
+	for len(r.queue) > 0 {
+		next := r.queue[0]
+		size := len(next.Data)
+		if !canWait || r.bytes > maxReadAhead {
+			r.out <- next
+		} else {
+			select {
+			case r.out <- next:
+			default:
+				return
+			}
+		}
+		r.queue[0] = nil
+		r.queue = r.queue[1:]
+		r.bytes -= size
+	}
 }
 
 // connectionError returns the reason why a connection ended.

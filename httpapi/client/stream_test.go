@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -406,4 +407,74 @@ func TestWatchDeliversTheStateAfterAnInterruptedReset(t *testing.T) {
 			}
 		})
 	}
+}
+
+// impatientBody fails once its reader has taken more than ten seconds, as a member cuts off a slow reader.
+type impatientBody struct {
+	io.ReadCloser
+	opened time.Time
+}
+
+func (b impatientBody) Read(p []byte) (int, error) {
+	if time.Since(b.opened) > 10*time.Second {
+		return 0, errReset
+	}
+	return b.ReadCloser.Read(p)
+}
+
+// A caller needs much longer for a state than a member would wait for it. It gets every znode once, and then the changes,
+// even if the first connection breaks before the state is complete.
+func TestASlowCallerGetsTheWholeState(t *testing.T) {
+	const znodes = 200
+	for _, breaks := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &network{}
+			n.answer = func(_ string, r *http.Request) (*http.Response, error) {
+				if r.Header.Get("Last-Event-ID") != "" {
+					return streamOf(r, open(7), change(8), hang{})
+				}
+				parts := slices.Repeat([]any{state("/a")}, znodes)
+				if n.count() > breaks {
+					parts = append(parts, open(7), hang{})
+				}
+				res, err := streamOf(r, parts...)
+				res.Body = impatientBody{res.Body, time.Now()}
+				return res, err
+			}
+			got := map[client.Kind]int{}
+			for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/"}, Recursive: true, Initial: true}) {
+				if err != nil {
+					t.Fatalf("with %d broken connections, Watch() = %v after the messages %v, want the whole state", breaks, err, got)
+				}
+				if m.Kind == client.Changed {
+					break
+				}
+				got[m.Kind]++
+				time.Sleep(time.Second)
+			}
+			if got[client.State] != (breaks+1)*znodes || got[client.Reset] != breaks || got[client.Open] != 1 {
+				t.Errorf("with %d broken connections, the messages were %v, want %d states for each connection and one open", breaks, got, znodes)
+			}
+		})
+	}
+}
+
+// A caller that cancels its watch gets no more of the state that has been read ahead.
+func TestACanceledWatchDropsTheRestOfItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) {
+			return streamOf(r, state("/a"), state("/b"), state("/c"), open(7), hang{})
+		}}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var errs []error
+		for _, err := range watching(t, n).Watch(ctx, client.WatchOptions{Paths: []string{"/"}, Initial: true}) {
+			errs = append(errs, err)
+			synctest.Wait()
+			cancel()
+		}
+		if len(errs) != 2 || !errors.Is(errs[1], context.Canceled) {
+			t.Errorf("Watch() yielded the errors %v, want nil and context.Canceled", errs)
+		}
+	})
 }

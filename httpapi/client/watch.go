@@ -108,6 +108,8 @@ type WatchOptions struct {
 // member rejects it or if it cannot be opened within the client's timeout (plus the session timeout, for the Client of
 // a Session).
 //
+// The State messages are read ahead, up to 256 MiB, so a slow caller gets all of them.
+//
 // Later calls on the Client see a state that is at least as recent as the last message.
 func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {

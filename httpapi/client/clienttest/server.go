@@ -6,6 +6,7 @@ package clienttest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -50,8 +51,9 @@ func (s *Server) Close() {
 }
 
 // Before installs a handler that sees each request first. If it writes nothing, the server responds as usual. It may
-// panic with http.ErrAbortHandler to break the connection. Its own response counts as a proxy's, unless it sets the header
-// Holt-Zxid, for example to 0. A nil f removes the handler.
+// panic with http.ErrAbortHandler to break the connection. An error status whose body is JSON with a "code" counts as
+// a member's response. Any other counts as a proxy's, unless the handler sets the header Holt-Zxid, for example to 0. To send
+// a code as a proxy, set that header's slice of values to nil. A nil f removes the handler.
 func (s *Server) Before(f http.HandlerFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,6 +117,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		seen := &trackingWriter{ResponseWriter: w}
 		before.ServeHTTP(seen, r)
 		if seen.wrote {
+			seen.sendStatus()
 			return
 		}
 	}
@@ -140,20 +143,45 @@ func (w *discardWriter) Write(p []byte) (int, error) { return len(p), nil }
 // Unwrap supports http.ResponseController.
 func (w *discardWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// trackingWriter records whether a handler has written anything.
+// trackingWriter records whether a handler has written anything, and marks an error with a code as a member's.
 type trackingWriter struct {
 	http.ResponseWriter
-	wrote bool
+	wrote  bool
+	status int // an error status that is held back until the body shows whether it has a code; 0 if there is none
 }
 
 func (w *trackingWriter) WriteHeader(status int) {
+	if !w.wrote && status >= http.StatusBadRequest {
+		w.status = status
+	} else if w.status == 0 {
+		w.ResponseWriter.WriteHeader(status)
+	}
 	w.wrote = true
-	w.ResponseWriter.WriteHeader(status)
+}
+
+// sendStatus sends the status that has been held back, if any.
+func (w *trackingWriter) sendStatus() {
+	if w.status != 0 {
+		w.ResponseWriter.WriteHeader(w.status)
+		w.status = 0
+	}
 }
 
 func (w *trackingWriter) Write(p []byte) (int, error) {
 	w.wrote = true
+	var problem struct{ Code string }
+	_, chosen := w.Header()["Holt-Zxid"]
+	if w.status != 0 && !chosen && json.Unmarshal(p, &problem) == nil && problem.Code != "" {
+		w.Header().Set("Holt-Zxid", "0")
+	}
+	w.sendStatus()
 	return w.ResponseWriter.Write(p)
+}
+
+// FlushError supports http.ResponseController.
+func (w *trackingWriter) FlushError() error {
+	w.sendStatus()
+	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 
 // Unwrap supports http.ResponseController.

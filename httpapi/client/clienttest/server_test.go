@@ -1,6 +1,9 @@
 package clienttest_test
 
 import (
+	"errors"
+	"io"
+	"net/http"
 	"testing"
 	"time"
 
@@ -54,5 +57,27 @@ func TestLoseDropsTheResponseToAWriteButNotToTheFirstSync(t *testing.T) {
 	server.Lose(1)
 	if _, err := c.Keyless().Put(t.Context(), "/a", nil, client.Any()); client.CodeOf(err) != client.OutcomeUnknown {
 		t.Errorf("Put() = %v, want an unknown outcome", err)
+	}
+}
+
+func TestAnInjectedErrorKeepsItsCodeUnlessItComesFromAProxy(t *testing.T) {
+	server := clienttest.New()
+	defer server.Close()
+	c, err := client.New(client.Config{Endpoints: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, asProxy := range []bool{false, true} {
+		server.Before(func(w http.ResponseWriter, _ *http.Request) {
+			if asProxy {
+				w.Header()["Holt-Zxid"] = nil
+			}
+			w.WriteHeader(http.StatusForbidden)
+			io.WriteString(w, `{"status":403,"code":"no_auth"}`)
+		})
+		if _, err := c.Get(t.Context(), "/", client.Local); err == nil || errors.Is(err, client.NoAuth) == asProxy {
+			t.Errorf("Get() = %v, want an error whose code is no_auth: %t", err, !asProxy)
+		}
 	}
 }

@@ -19,9 +19,16 @@ const (
 	// wakes its waiters. A program that lists after every change would otherwise take quadratic time during a burst.
 	quietTimePerChild = 2 * time.Microsecond
 	maxQuietTime      = time.Second
+	// maxSupersededWait is how long a Copy waits for the events that bring omitted data, before it reads the subtree again.
+	// An ACL can hide them.
+	maxSupersededWait = 2 * time.Second
+	// If more than maxFruitlessConnections in a row have brought no message, a Copy reads the subtree again. A proxy may be
+	// unable to pass the next message, and each new connection would make the copy seem current.
+	maxFruitlessConnections = 3
 )
 
 // Copy is an up-to-date local copy of a subtree. It keeps its last state while the cluster is unreachable.
+// It shows only states that the subtree has had, and may skip some while it catches up.
 //
 // It omits descendants that the client may not read. One that becomes unreadable can keep its old state until it is
 // readable again, and Err does not report that.
@@ -51,7 +58,7 @@ type tree map[string]*copiedZnode
 
 type copiedZnode struct {
 	name     string
-	data     []byte // nil while the data is unknown, which hides the znode
+	data     []byte
 	deleted  bool
 	children map[string]*copiedZnode
 	order    *childOrder // nil until the children are listed
@@ -75,11 +82,6 @@ func follow(ctx context.Context, c *client.Client, want client.WatchOptions, onC
 	}
 	following, end := context.WithCancel(context.WithoutCancel(ctx))
 	f := &Copy{end: end, stopped: make(chan struct{}), onChange: onChange, changed: make(chan struct{})}
-	want.OnStatus = func(err error) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.stale = err
-	}
 	first := f.Changed()
 	go f.run(following, c, want)
 	select {
@@ -103,7 +105,7 @@ func (f *Copy) Get(path string) (data []byte, ok bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	n := f.znodes[path]
-	if n == nil || n.data == nil {
+	if n == nil {
 		return nil, false
 	}
 	return n.data, true
@@ -116,14 +118,14 @@ func (f *Copy) Children(path string) []string {
 	children := f.list(path)
 	names := slices.Grow([]string(nil), len(children))
 	for _, child := range children {
-		if child.isVisible() {
+		if !child.deleted {
 			names = append(names, child.name)
 		}
 	}
 	return names
 }
 
-// list returns the sorted children of a znode, including some that are not visible, and begins a quiet time. The caller must
+// list returns the sorted children of a znode, including some that are deleted, and begins a quiet time. The caller must
 // hold mu for reading.
 func (f *Copy) list(path string) []*copiedZnode {
 	n := f.znodes[path]
@@ -173,41 +175,104 @@ func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptio
 	defer close(f.stopped)
 	defer f.endDelay()
 	for ctx.Err() == nil {
-		next := tree{}
-		for m, err := range c.Watch(ctx, want) {
-			switch {
-			case err != nil || ctx.Err() != nil:
-			case want.Documents: // The handler reads the document itself, so nothing is copied.
-				err = f.change(ctx, &m, func() {})
-			default:
-				next, err = f.handle(ctx, next, &m)
-			}
-			if ctx.Err() != nil {
-				return
-			}
-			if err != nil {
-				f.notify(err)
-				break
-			}
+		if err := f.watch(ctx, c, want); err != nil {
+			f.notify(err)
+			pause(ctx)
 		}
-		pause(ctx)
 	}
 }
 
-// handle applies a message. next collects the state that will replace the copy, and is nil while no state is being
-// read. handle returns the new value of next.
-func (f *Copy) handle(ctx context.Context, next tree, m *client.Message) (tree, error) {
+// watch reads the subtree and applies its changes. It returns nil if ctx is done or the subtree must be read again.
+func (f *Copy) watch(ctx context.Context, c *client.Client, want client.WatchOptions) error {
+	ctx, startOver := context.WithCancel(ctx)
+	defer startOver()
+	pending := &backlog{state: tree{}, expire: startOver}
+	defer pending.take()
+	confirmations := 0 // how often the watch has reported itself as current since its last message, as each connection does
+	want.OnStatus = func(err error) {
+		if err == nil {
+			confirmations++
+		}
+		if confirmations > maxFruitlessConnections {
+			startOver()
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.stale = err
+	}
+	for m, err := range c.Watch(ctx, want) {
+		confirmations = 0
+		switch {
+		case err != nil || ctx.Err() != nil:
+		case want.Documents: // The handler reads the document itself, so nothing is copied.
+			err = f.change(ctx, &m, func() {})
+		default:
+			err = f.handle(ctx, pending, &m)
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// backlog holds the messages of a watch that do not yet amount to a state which the subtree has had.
+type backlog struct {
+	state tree // will replace the copy; nil unless a state is being read
+
+	// An event lacks its data if a later one has superseded it. It is held until that one arrives, and so are all between.
+	events     []client.Event
+	superseded map[string]bool // the paths that await such an event
+	expire     func()          // called if events have been held for maxSupersededWait
+	timer      *time.Timer     // nil unless events are being held
+}
+
+// add appends the events of a transaction, and reports whether all data is known.
+func (b *backlog) add(events []client.Event) (complete bool) {
+	b.events = append(b.events, events...)
+	for _, e := range events {
+		if !e.Superseded {
+			delete(b.superseded, e.Path)
+			continue
+		}
+		if b.timer == nil {
+			b.superseded = map[string]bool{}
+			b.timer = time.AfterFunc(maxSupersededWait, b.expire)
+		}
+		b.superseded[e.Path] = true
+	}
+	return len(b.superseded) == 0
+}
+
+// take removes and returns the events.
+func (b *backlog) take() []client.Event {
+	if b.timer != nil {
+		b.timer.Stop()
+	}
+	events := b.events
+	*b = backlog{expire: b.expire}
+	return events
+}
+
+// handle applies a message, or keeps it in pending.
+func (f *Copy) handle(ctx context.Context, pending *backlog, m *client.Message) error {
 	switch {
 	case m.Kind == client.Reset:
-		return tree{}, nil
-	case m.Kind == client.State && next != nil:
-		next.set(m.Znode.Path, m.Data)
-	case m.Kind == client.Open && next != nil:
-		return nil, f.change(ctx, m, func() { f.znodes = next })
-	case m.Kind == client.Changed:
-		return next, f.change(ctx, m, func() { f.znodes.apply(m.Events) })
+		pending.take()
+		pending.state = tree{}
+	case m.Kind == client.State && pending.state != nil:
+		pending.state.set(m.Znode.Path, m.Data)
+	case m.Kind == client.Open && pending.state != nil:
+		state := pending.state
+		pending.state = nil
+		return f.change(ctx, m, func() { f.znodes = state })
+	case m.Kind == client.Changed && pending.add(m.Events):
+		return f.change(ctx, m, func() { f.znodes.apply(pending.take()) })
 	}
-	return next, nil
+	return nil
 }
 
 // change calls do to update the copy and then notifies waiters.
@@ -259,8 +324,6 @@ func (f *Copy) wake() {
 	f.changed = make(chan struct{})
 }
 
-func (n *copiedZnode) isVisible() bool { return !n.deleted && n.data != nil }
-
 // sortedChildren returns the children by name, possibly with deleted ones. It takes linear time if few of them are new.
 func (n *copiedZnode) sortedChildren() []*copiedZnode {
 	if n.order == nil {
@@ -294,19 +357,13 @@ func (n *copiedZnode) addChild(child *copiedZnode) {
 	}
 }
 
-// apply applies the events of one transaction. If an event has no data, the one that superseded it follows. Until then,
-// the path keeps the data that it had, even if the transaction has replaced its znode.
+// apply applies events in order.
 func (t tree) apply(events []client.Event) {
-	deleted := tree{}
 	for _, e := range events {
 		switch e.Type {
 		case "NodeCreated", "NodeDataChanged":
-			if old := cmp.Or(t[e.Path], deleted[e.Path]); e.Superseded && old != nil {
-				e.Data = old.data
-			}
 			t.set(e.Path, e.Data)
 		case "NodeDeleted":
-			deleted[e.Path] = t[e.Path]
 			if n := t[e.Path]; n != nil {
 				n.deleted = true
 			}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +19,7 @@ func emptyCopy(t *testing.T) (f *Copy, change func(kind, name string)) {
 	f.znodes.set("/", []byte{})
 	return f, func(kind, name string) {
 		m := &client.Message{Kind: client.Changed, Events: []client.Event{{Type: kind, Path: "/" + name, Data: []byte{}}}}
-		if _, err := f.handle(t.Context(), nil, m); err != nil {
+		if err := f.handle(t.Context(), &backlog{}, m); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -76,4 +77,30 @@ func TestListingAfterEveryChangeTakesLinearWork(t *testing.T) {
 	if small, large := listDuringBurst(t, 400), listDuringBurst(t, 4000); large > 15*small {
 		t.Errorf("the lists had %d members in total for 400 joins and %d for 4000, want at most 15 times as many", small, large)
 	}
+}
+
+// An event omits its data if a later one has superseded it. The list stays until that one arrives, and the wait for it ends
+// in time.
+func TestAListStaysWhileItsDataIsOmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, change := emptyCopy(t)
+		change("NodeCreated", "old")
+		var expired atomic.Bool
+		pending := &backlog{expire: func() { expired.Store(true) }}
+		step := func(want string, wantExpired bool, events ...client.Event) {
+			t.Helper()
+			must(t, f.handle(t.Context(), pending, &client.Message{Kind: client.Changed, Events: events}))
+			time.Sleep(maxSupersededWait * 2 / 5)
+			if got := fmt.Sprintf("%s", (&Members{f, "/"}).List()); got != want || expired.Load() != wantExpired {
+				t.Fatalf("after %+v, List() = %s and the wait has expired: %t; want %s and %t", events, got, expired.Load(), want, wantExpired)
+			}
+		}
+		omitted := client.Event{Type: "NodeDataChanged", Path: "/new", Superseded: true}
+		step("[{old }]", false, client.Event{Type: "NodeDeleted", Path: "/old"}, client.Event{Type: "NodeCreated", Path: "/new", Superseded: true})
+		step("[{old }]", false, client.Event{Type: "NodeCreated", Path: "/empty", Data: []byte{}})
+		step("[{empty } {new 3}]", false, client.Event{Type: "NodeDataChanged", Path: "/new", Data: []byte("3")})
+		step("[{empty } {new 3}]", false, omitted)
+		step("[{empty } {new 3}]", false, omitted)
+		step("[{empty } {new 3}]", true, omitted)
+	})
 }

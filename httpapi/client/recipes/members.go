@@ -185,7 +185,7 @@ func (m *Members) List() []Member {
 	children := m.copy.list(m.path)
 	list := make([]Member, 0, len(children))
 	for _, child := range children {
-		if child.isVisible() {
+		if !child.deleted {
 			list = append(list, Member{child.name, child.data})
 		}
 	}

@@ -227,6 +227,28 @@ func TestValueIgnoresInvalidData(t *testing.T) {
 	awaitCondition(ctx, t, v.Changed, "3 and nil", func() (string, bool) { return state(), v.Err() == nil && v.Get() == 3 })
 }
 
+func TestValueIgnoresTheChildrenOfItsZnode(t *testing.T) {
+	_, c := cluster(t)
+	ctx := testContext(t)
+	_, err := c.Create(ctx, "/limit", []byte("1"), client.Persistent)
+	must(t, err)
+	var parsed atomic.Int64
+	v, err := FollowValue(ctx, c, "/limit", func(data []byte) (string, error) {
+		parsed.Add(1)
+		return string(data), nil
+	})
+	must(t, err)
+	defer v.Close()
+	_, err = c.Create(ctx, "/limit/child", nil, client.Persistent)
+	must(t, err)
+	_, err = c.Put(ctx, "/limit", []byte("2"), client.Any())
+	must(t, err)
+	awaitCondition(ctx, t, v.Changed, "2", func() (string, bool) { return v.Get(), v.Get() == "2" })
+	if n := parsed.Load(); n != 2 {
+		t.Errorf("two versions and a new child were parsed %d times, want 2", n)
+	}
+}
+
 // Wait blocks while the barrier is raised, even if the barrier's data changes, and returns once it is lifted or if it
 // was never raised. Raise and Lift can both be repeated.
 func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
@@ -557,26 +579,6 @@ func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 	must(t, err)
 	succeed(t, "RemoveWatch() with a canceled context", s.RemoveWatch(ended, "/", ""))
 	succeed(t, "Close() with a canceled context", s.Close(ended))
-}
-
-// An event omits its data if a later write has superseded it. The local copy of a subtree then keeps the znode's old
-// data, or hides a new znode, instead of reporting empty data.
-func TestCopyDoesNotTakeOmittedDataForEmptyData(t *testing.T) {
-	f := &Copy{znodes: tree{}}
-	f.znodes.set("/", []byte{})
-	f.znodes.set("/replaced", []byte("old"))
-	f.znodes.apply([]client.Event{
-		{Type: "NodeDeleted", Path: "/replaced"},
-		{Type: "NodeCreated", Path: "/replaced", Superseded: true},
-		{Type: "NodeCreated", Path: "/new", Superseded: true},
-		{Type: "NodeCreated", Path: "/empty", Data: []byte{}},
-	})
-	if got, want := fmt.Sprintf("%s", (&Members{f, "/"}).List()), "[{empty } {replaced old}]"; got != want {
-		t.Errorf("List() = %s, want %s", got, want)
-	}
-	if _, ok := f.Get("/new"); ok {
-		t.Error("Get() returned a znode whose data is unknown")
-	}
 }
 
 func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,8 +9,10 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"holt/httpapi/client"
+	"holt/raftfsm/background"
 )
 
 const (
@@ -17,6 +20,9 @@ const (
 	sizeSeparator     = "-of-"  // precedes the barrier's size in that name
 	readyName         = "ready" // the znode that changes when enough participants have arrived
 )
+
+// maxDenialPause is the longest pause between the attempts of a withdrawal that is being denied.
+const maxDenialPause = 10 * time.Second
 
 // ErrIncomplete means that not all participants have arrived at a barrier.
 var ErrIncomplete = errors.New("not all participants have arrived")
@@ -51,7 +57,8 @@ func NewDoubleBarrier(s *client.Session, path string, size int) *DoubleBarrier {
 }
 
 // Enter waits until all participants have arrived. It returns ErrSizeMismatch if those that are already at the barrier
-// use a different size. After an error, the caller is not a participant.
+// use a different size, client.SessionExpired if the session is lost, and client.NoNode if another client deletes this
+// participant's znode. After an error, the caller is not a participant.
 func (b *DoubleBarrier) Enter(ctx context.Context) error {
 	b.ownPath = b.path + "/" + participantPrefix + rand.Text() + sizeSeparator + strconv.Itoa(b.size)
 	// The request is not cancelled halfway, because its outcome must be known.
@@ -59,8 +66,12 @@ func (b *DoubleBarrier) Enter(ctx context.Context) error {
 	if err == nil {
 		err = b.watchUntil(ctx, func(s *barrierState) (bool, error) { return b.tryAdmit(ctx, s, own.Stat.Czxid) })
 	}
-	if err != nil {
-		_ = b.withdraw(context.WithoutCancel(ctx))
+	if err == nil {
+		return nil
+	}
+	withdrawal := b.withdraw(context.WithoutCancel(ctx))
+	if errors.Is(err, client.NoNode) && errors.Is(withdrawal, client.SessionExpired) {
+		return withdrawal // The end of the session is why the znode is gone.
 	}
 	return err
 }
@@ -78,6 +89,8 @@ func (b *DoubleBarrier) tryAdmit(ctx context.Context, s *barrierState, arrived u
 	case admitted:
 		b.admittedAt = s.openedAt
 		return true, nil
+	case s.participants[b.ownPath].arrivedAt == 0:
+		return false, fmt.Errorf("the participant %s was deleted: %w", b.ownPath, client.NoNode)
 	case s.count(b.size, s.openedAt, math.MaxUint64) < b.size:
 		if b.Try {
 			return false, fmt.Errorf("%s: %w", b.path, ErrIncomplete)
@@ -87,7 +100,7 @@ func (b *DoubleBarrier) tryAdmit(ctx context.Context, s *barrierState, arrived u
 	return false, b.open(ctx, s.openedAt)
 }
 
-// Leave waits until all participants that entered together have left or died.
+// Leave waits until all participants that entered together have left or died. It fails if the session is lost.
 func (b *DoubleBarrier) Leave(ctx context.Context) error {
 	if b.ownPath == "" {
 		return fmt.Errorf("%s: cannot leave a barrier without entering it", b.path)
@@ -113,8 +126,17 @@ func (b *DoubleBarrier) withdraw(ctx context.Context) error {
 	}
 	go func() {
 		ctx := context.WithoutCancel(ctx)
-		for client.IsOutage(remove(ctx)) && b.session.Err() == nil {
-			pause(ctx)
+		denied := rewatchInterval
+		for b.session.Err() == nil {
+			switch err := remove(ctx); {
+			case client.IsOutage(err):
+				pause(ctx)
+			case errors.Is(err, client.NoAuth), errors.Is(err, client.AuthFailed): // Permissions can come back.
+				background.Sleep(ctx, denied)
+				denied = min(2*denied, maxDenialPause)
+			default:
+				return
+			}
 		}
 	}()
 	return err
@@ -141,8 +163,14 @@ func (b *DoubleBarrier) open(ctx context.Context, lastOpened uint64) error {
 	return ignoreCode(ignoreCode(err, client.BadVersion), client.NodeExists)
 }
 
-// watchUntil follows the barrier's state until done returns true or an error.
+// watchUntil follows the barrier's state until done returns true or an error, or the session is lost.
 func (b *DoubleBarrier) watchUntil(ctx context.Context, done func(*barrierState) (bool, error)) error {
+	err := whileAlive(ctx, b.session, func(ctx context.Context, _ *client.Session) error { return b.follow(ctx, done) })
+	return cmp.Or(b.session.Err(), err)
+}
+
+// follow is like watchUntil, but ignores the session.
+func (b *DoubleBarrier) follow(ctx context.Context, done func(*barrierState) (bool, error)) error {
 	s := &barrierState{prefix: b.path + "/"}
 	options := client.WatchOptions{Paths: []string{b.path}, Recursive: true, Initial: true, Data: true}
 	for m, err := range b.session.Client().Watch(ctx, options) {

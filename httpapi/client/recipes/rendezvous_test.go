@@ -1,10 +1,23 @@
 package recipes
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+	"holt/tests/testutil"
+	"holt/tests/tier"
 )
 
 func TestBarrierStateAgreesWithARecountAfterRandomChanges(t *testing.T) {
@@ -25,4 +38,71 @@ func TestBarrierStateAgreesWithARecountAfterRandomChanges(t *testing.T) {
 			t.Fatalf("at zxid %d, oldestSize() = %d, want %d", zxid, got, want)
 		}
 	}
+}
+
+// enterAlone starts to enter a barrier for two, and returns once the participant is watching it.
+func enterAlone(ctx context.Context, t *testing.T, server *clienttest.Server, s *client.Session) <-chan error {
+	t.Helper()
+	result := make(chan error, 1)
+	go func() { result <- NewDoubleBarrier(s, "/step", 2).Enter(ctx) }()
+	testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}.Require(t, "the participant is watching", func() bool {
+		return slices.ContainsFunc(server.Requests(), func(r *http.Request) bool { return r.URL.Path == "/v1/watch" })
+	})
+	return result
+}
+
+// The participant's renewals fail, so only the client knows that the session is lost.
+func TestDoubleBarrierEndsWithItsSession(t *testing.T) {
+	tier.Slow(t)
+	server, c := cluster(t)
+	ctx := testContext(t)
+	s, err := c.OpenSession(ctx, 4*time.Second)
+	must(t, err)
+	defer s.Leave()
+	result := enterAlone(ctx, t, server, s)
+	server.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/keepalive") {
+			panic(http.ErrAbortHandler)
+		}
+	})
+	if err := <-result; !errors.Is(err, client.SessionExpired) || ctx.Err() != nil {
+		t.Errorf("Enter() = %v, want session_expired before the test's deadline", err)
+	}
+}
+
+func TestDoubleBarrierNoticesThatItsZnodeIsGone(t *testing.T) {
+	for _, want := range []client.Code{client.NoNode, client.SessionExpired} {
+		server, c := cluster(t)
+		ctx, s := testContext(t), session(t, c)
+		result := enterAlone(ctx, t, server, s)
+		if want == client.NoNode {
+			_, err := c.DeleteTree(ctx, "/step", client.Any())
+			must(t, err)
+		} else {
+			must(t, c.KillSession(ctx, s.Owner))
+		}
+		if err := <-result; !errors.Is(err, want) || ctx.Err() != nil {
+			t.Errorf("Enter() = %v, want %s before the test's deadline", err, want)
+		}
+	}
+}
+
+func TestADeniedWithdrawalIsRepeated(t *testing.T) {
+	server, c := cluster(t)
+	ctx, cancel := context.WithCancel(testContext(t))
+	result := enterAlone(ctx, t, server, session(t, c))
+	var denials atomic.Int64
+	server.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && denials.Add(1) <= 2 {
+			w.Header().Set("Holt-Zxid", "0")
+			w.WriteHeader(http.StatusForbidden)
+			io.WriteString(w, `{"status":403,"code":"no_auth"}`)
+		}
+	})
+	cancel()
+	<-result
+	testutil.Poller{Timeout: time.Minute, Interval: 50 * time.Millisecond}.Require(t, "the participant has left", func() bool {
+		page, err := c.Children(t.Context(), "/step", client.ChildrenQuery{})
+		return err == nil && len(page.Children) == 0
+	})
 }

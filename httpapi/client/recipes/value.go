@@ -25,7 +25,7 @@ type parsedValue[T any] struct {
 // the znode does not exist.
 func FollowValue[T any](ctx context.Context, c *client.Client, path string, read func([]byte) (T, error)) (*Value[T], error) {
 	v := newValue[T]()
-	return v.start(ctx, c, client.WatchOptions{Paths: []string{path}}, func(_ context.Context, f *Copy, _ *client.Message) (bool, error) {
+	return v.start(ctx, c, client.WatchOptions{Paths: []string{path}, Only: "data"}, func(_ context.Context, f *Copy, _ *client.Message) (bool, error) {
 		var value T
 		var err error = client.NoNode
 		if data, ok := f.Get(path); ok {
