@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -13,11 +14,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/client/recipes"
+	"holt/raftfsm/background"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"
@@ -171,11 +175,11 @@ func awaitLeftovers(t *testing.T, cluster *harness.Cluster, sessions int) {
 	})
 }
 
-// The short examples of the guide run as one program.
+// The short examples of the guide run as one program. The worker continues after its session was killed during a job.
 func TestTheAsyncioGuidesExamplesRun(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
-	program := "import logging\n"
+	program := "import logging, os, subprocess\nlogging.disable(logging.WARNING)\n"
 	for _, block := range codeBlocks(readPage(t, "guides/asyncio.md"), "python") {
 		if !strings.Contains(block, "fastapi") {
 			program += block
@@ -189,6 +193,20 @@ async def use_examples():
         await order(client, "a")
         await ship(client, ["b"], handled.put)
         print(*sorted([await handled.get(), await handled.get()]))
+        while await client.children("/jobs"):
+            await asyncio.sleep(0.01)
+        tasks[0].cancel()
+        async def get_killed(text):
+            await handled.put(text)
+            if not killed:
+                claims = [f"/jobs/{name}/taken" for name in await client.children("/jobs")]
+                killed.append((await client.get(claims[-1])).stat.ephemeral_owner)
+                subprocess.run([os.environ["HOLT"], "session", "kill", killed[0]], check=True, capture_output=True)
+                await asyncio.Future()
+        killed = []
+        tasks.append(asyncio.create_task(work(client, get_killed)))
+        await order(client, "c")
+        print(await handled.get(), await handled.get())
         while not changes:
             await client.put("/shop", "")
         for task in tasks:
@@ -197,10 +215,125 @@ asyncio.run(use_examples())
 `
 	// The watch starts at an unknown time, so the program writes until it has reported a change.
 	program = strings.Replace(program, "print(event.type, event.path)", "changes.append((event.type, event.path))", 1)
-	out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, python(), "-c", "changes = []\n"+program).CombinedOutput()
-	if want := "printing in blue\na b\n"; err != nil || string(out) != want {
+	out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL, "HOLT=" + bin.Path}, python(), "-c", "changes = []\n"+program).CombinedOutput()
+	if want := "printing in blue\na b\nc c\n"; err != nil || string(out) != want {
 		t.Errorf("the examples ended with %v and printed %q, want %q", err, out, want)
 	}
+}
+
+// shop runs instances of the guide's FastAPI service, with the guide's commands.
+type shop struct {
+	t    *testing.T
+	page string
+	dir  string
+	env  []string
+}
+
+// newShop saves the program and stores its first configuration.
+func newShop(t *testing.T, endpoints ...string) *shop {
+	t.Helper()
+	needs.Program(t, "curl")
+	s := &shop{t: t, page: readPage(t, "guides/asyncio.md"), dir: t.TempDir()}
+	check(t, os.WriteFile(filepath.Join(s.dir, "shop.py"), []byte(codeBlocks(s.page, "python")[1]), 0o644))
+	s.env = []string{pathWithHolt() + ":" + filepath.Dir(fastAPIProgram(t, "uvicorn")), "HOLT_ENDPOINTS=" + strings.Join(endpoints, ",")}
+	setUp := regexp.MustCompile(`echo .* holt apply .*`).FindString(s.page)
+	requireSuccess(t, setUp, command(t, s.env, "sh", "-c", setUp).Run())
+	return s
+}
+
+// start starts an instance. The returned function sends it SIGTERM and waits for its end.
+func (s *shop) start(address string) (stop func()) {
+	_, port, _ := net.SplitHostPort(address)
+	line := regexp.MustCompile(`SHOP_ADDRESS=.* uvicorn .*`).FindString(strings.ReplaceAll(s.page, "\\\n", " "))
+	cmd := command(s.t, s.env, "sh", "-c", "exec env "+strings.ReplaceAll(line, "8081", port))
+	cmd.Dir = s.dir
+	cmd.Stderr = harness.NewLog(s.t, address)
+	check(s.t, cmd.Start())
+	s.t.Cleanup(func() { cmd.Wait() })
+	return func() {
+		check(s.t, cmd.Process.Signal(syscall.SIGTERM))
+		_ = cmd.Wait() // After a clean stop, uvicorn raises the signal again.
+	}
+}
+
+// fetch returns the body of a successful response, over a connection of its own.
+func fetch(url string) (string, error) {
+	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}).Get(url)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return string(body), err
+}
+
+func awaitText(t *testing.T, url string, parts ...string) {
+	t.Helper()
+	harness.EventuallyObserved(t, 2*time.Minute, fmt.Sprintf("%s contains %q", url, parts), func() (any, bool) {
+		body, err := fetch(url)
+		return fmt.Sprint(body, err), err == nil && !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(body, part) })
+	})
+}
+
+// A balancer sends requests to the registered instances of the guide's service, while each of them is restarted in turn.
+func TestARollingRestartOfTheAsyncioGuidesServiceRefusesNoRequest(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	shop := newShop(t, m.URL)
+	addresses := harness.FreeAddrs(t, "127.0.0.1", 2)
+	stops := []func(){shop.start(addresses[0]), shop.start(addresses[1])}
+	group, err := recipes.FollowMembers(t.Context(), m.Client(), "/shop/instances")
+	check(t, err)
+	defer group.Close()
+	awaitBoth := func() {
+		harness.Eventually(t, 2*time.Minute, "both instances are registered", func() bool { return len(group.List()) == 2 })
+	}
+	awaitBoth()
+
+	loaded, endLoad := context.WithCancel(t.Context())
+	var load sync.WaitGroup
+	var served atomic.Int64
+	for range 2 {
+		load.Go(func() {
+			for background.Sleep(loaded, 10*time.Millisecond) {
+				instances := group.List()
+				if len(instances) == 0 {
+					t.Error("the balancer has no instance, want at least one")
+					return
+				}
+				if _, err := fetch("http://" + string(instances[rand.N(len(instances))].Data)); err != nil {
+					t.Errorf("a request failed after %d had been served: %v", served.Load(), err)
+					return
+				}
+				served.Add(1)
+			}
+		})
+	}
+	defer load.Wait()
+	defer endLoad()
+	for i, stop := range stops {
+		stop()
+		shop.start(addresses[i])
+		awaitText(t, "http://"+addresses[i], addresses...)
+		awaitBoth()
+	}
+	t.Logf("%d requests were served", served.Load())
+}
+
+func TestTheAsyncioGuidesServiceStartsWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	cluster := bin.NewCluster(t, 3, nil).Start()
+	shop := newShop(t, cluster.URLs(0)...)
+	cluster.Equal()
+	for _, m := range cluster.Members[1:] {
+		m.Kill()
+	}
+	address := harness.FreeAddrs(t, "127.0.0.1", 1)[0]
+	shop.start(address)
+	awaitText(t, "http://"+address, "Hello")
 }
 
 // Two instances of the guide's FastAPI service follow their configuration and each other. A leader whose session is
@@ -208,44 +341,16 @@ asyncio.run(use_examples())
 func TestTheAsyncioGuidesServiceRuns(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
-	page := readPage(t, "guides/asyncio.md")
-	dir := t.TempDir()
-	check(t, os.WriteFile(filepath.Join(dir, "shop.py"), []byte(codeBlocks(page, "python")[1]), 0o644))
-	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + m.URL}
-	setUp := regexp.MustCompile(`echo .* holt apply .*`).FindString(page)
-	requireSuccess(t, setUp, command(t, env, "sh", "-c", setUp).Run())
-
+	shop := newShop(t, m.URL)
 	addresses := harness.FreeAddrs(t, "127.0.0.1", 2)
-	start := func(address string) *exec.Cmd {
-		_, port, _ := net.SplitHostPort(address)
-		line := strings.ReplaceAll(regexp.MustCompile(`SHOP_ADDRESS=.* uvicorn .*`).FindString(page), "8081", port)
-		cmd := command(t, append(env, "PATH="+filepath.Dir(fastAPIProgram(t, "uvicorn"))), "/usr/bin/env", strings.Fields(line)...)
-		cmd.Dir = dir
-		cmd.Stderr = harness.NewLog(t, address)
-		check(t, cmd.Start())
-		t.Cleanup(func() { cmd.Wait() })
-		return cmd
-	}
-	awaitText := func(url string, parts ...string) {
-		t.Helper()
-		harness.EventuallyObserved(t, 2*time.Minute, fmt.Sprintf("%s contains %q", url, parts), func() (any, bool) {
-			response, err := http.Get(url)
-			if err != nil {
-				return err, false
-			}
-			defer response.Body.Close()
-			body, err := io.ReadAll(response.Body)
-			return string(body), err == nil && !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(string(body), part) })
-		})
-	}
 	report := m.URL + "/v1/znodes/shop/report"
 
-	first := start(addresses[0])
-	awaitText(report, addresses[0])
-	second := start(addresses[1])
-	awaitText("http://"+addresses[0], "Hello", addresses[0], addresses[1])
+	stopFirst := shop.start(addresses[0])
+	awaitText(t, report, addresses[0])
+	stopSecond := shop.start(addresses[1])
+	awaitText(t, "http://"+addresses[0], "Hello", addresses[0], addresses[1])
 	put(t, m.Client(), "/shop/config/greeting", "Welcome")
-	awaitText("http://"+addresses[1], "Welcome")
+	awaitText(t, "http://"+addresses[1], "Welcome")
 
 	standby := awaitWaiter(t, m, "/shop/leader")
 	for entry, err := range m.Client().AllChildren(t.Context(), "/shop/leader", client.ChildrenQuery{WithStat: true}) {
@@ -254,17 +359,13 @@ func TestTheAsyncioGuidesServiceRuns(t *testing.T) {
 			check(t, m.Client().KillSession(t.Context(), entry.Stat.EphemeralOwner))
 		}
 	}
-	awaitText(report, addresses[1])
+	awaitText(t, report, addresses[1])
 	awaitWaiter(t, m, "/shop/leader")
 
-	stop := func(cmd *exec.Cmd) {
-		check(t, cmd.Process.Signal(syscall.SIGTERM))
-		_ = cmd.Wait() // After a clean stop, uvicorn raises the signal again.
-	}
-	stop(second)
-	awaitText(report, addresses[0])
-	awaitText("http://"+addresses[0], `["`+addresses[0]+`"]`)
-	stop(first)
+	stopSecond()
+	awaitText(t, report, addresses[0])
+	awaitText(t, "http://"+addresses[0], `["`+addresses[0]+`"]`)
+	stopFirst()
 	if _, _, sessions := m.Get("/v1/sessions"); strings.Contains(sessions, `"owner"`) {
 		t.Errorf("the sessions %s are left after both instances have stopped, want none", sessions)
 	}

@@ -42,7 +42,7 @@ func runGoDriver() {
 	d := &goDriver{Client: c, sessionTimeout: sessionTimeout}
 	commands := map[string]func(context.Context, string) error{
 		"session": d.session, "watch": d.watch, "append": d.appendChild, "get": d.get, "write": d.write,
-		"lock": d.lock, "held": d.held, "contend": d.contend, "stop": d.stop, "submit": d.submit,
+		"lock": d.lock, "held": d.held, "release": d.release, "contend": d.contend, "stop": d.stop, "submit": d.submit,
 		"live": d.live, "document": d.document, "register": d.register, "elect": d.elect, "leader": d.leader, "members": d.members, "events": d.events,
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -160,6 +160,18 @@ func (d *goDriver) lock(ctx context.Context, path string) error {
 func (d *goDriver) held(context.Context, string) error {
 	say("holding", (*d.holding.Load())())
 	return nil
+}
+
+func (d *goDriver) release(ctx context.Context, path string) error {
+	s, err := d.OpenSession(ctx, d.sessionTimeout)
+	if err != nil {
+		return err
+	}
+	lock, err := s.Lock(ctx, path, client.LockOptions{})
+	if err == nil {
+		say("released", lock.Unlock(ctx))
+	}
+	return err
 }
 
 func (d *goDriver) contend(ctx context.Context, path string) error {

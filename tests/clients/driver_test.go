@@ -32,6 +32,7 @@ import (
 //	               "wrote N PATH" or "unknown N" for each, "stale N" if the read misses it, and finally "stopped".
 //	lock PATH      acquires a lock. Prints "held TOKEN", and "lost TIME REASON" when it learns that the lock is lost.
 //	held           prints "holding true" or "holding false" for that lock.
+//	release PATH   acquires a lock in a session that stays open, and releases it. Prints "released", even after an error.
 //	contend PATH   acquires and releases a lock until "stop". Prints "hold TOKEN START END" for each time in which it
 //	               believed that it held the lock, and finally "stopped".
 //	live PATH      follows a value. Prints "value DATA current" or "value DATA stale" whenever that changes.

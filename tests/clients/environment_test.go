@@ -2,11 +2,23 @@ package clients
 
 import (
 	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"io"
+	"log"
+	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/tests/harness"
 )
@@ -55,6 +67,8 @@ func TestClientsConnectAsTheCommandWould(t *testing.T) {
 		{name: "two logins", prefix: wrongPassword + wrongToken, want: "cannot be used together"},
 		{name: "password without a user", prefix: "HOLT_PASSWORD_FILE=root.pw", want: "HOLT_USER"},
 		{name: "token in place of its file", prefix: "HOLT_TOKEN_FILE=$(cat pay.token)", want: "HOLT_TOKEN_FILE"},
+		{name: "token in a variable", prefix: "HOLT_TOKEN=$(cat pay.token) 2>&1", want: "HOLT_TOKEN_FILE"},
+		{name: "password in a variable", prefix: "HOLT_PASSWORD=secret 2>&1", want: "HOLT_PASSWORD_FILE"},
 		{name: "certificate without a key", prefix: "HOLT_CERT=ann.crt", want: "HOLT_KEY"},
 	}
 	token := strings.TrimSpace(run(t, "cat pay.token"))
@@ -76,5 +90,63 @@ func TestClientsConnectAsTheCommandWould(t *testing.T) {
 				t.Errorf("with the plain constructor, the program printed %q, want auth_failed", got)
 			}
 		})
+	}
+}
+
+// issue returns a certificate for 127.0.0.1 that signer has signed, or a root if signer is nil.
+func issue(t *testing.T, name string, isCA bool, signer *tls.Certificate) *tls.Certificate {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	check(t, err)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: isCA,
+		BasicConstraintsValid: true, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	if signer == nil {
+		signer = &tls.Certificate{Leaf: template, PrivateKey: key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, signer.Leaf, key.Public(), signer.PrivateKey)
+	check(t, err)
+	leaf, err := x509.ParseCertificate(der)
+	check(t, err)
+	return &tls.Certificate{Certificate: [][]byte{der}, Leaf: leaf, PrivateKey: key}
+}
+
+// With each file in HOLT_CA, from_env and fromEnv trust a server exactly if the holt command does.
+func TestClientsTrustTheCAsThatTheCommandTrusts(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	root := issue(t, "root", true, nil)
+	intermediate := issue(t, "intermediate", true, root)
+	text := func(c *tls.Certificate) string {
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Leaf.Raw}))
+	}
+	issuer, other := text(intermediate), text(issue(t, "other", true, root))
+
+	m := bin.NewMember(t, "a").Start().Ready()
+	const data = "only over TLS"
+	put(t, m.Client(), "/secret", data)
+	server := httptest.NewUnstartedServer(newProxy(t, m))
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{*issue(t, "member", false, intermediate)}}
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	t.Cleanup(server.Close)
+
+	for _, tt := range []struct {
+		name, contents string
+		trusted        bool
+	}{
+		{"an intermediate CA", issuer, true},
+		{"UTF-16", "\xff\xfe" + strings.Join(strings.Split(strings.ReplaceAll(issuer, "\n", "\r\n"), ""), "\x00") + "\x00", true},
+		{"an indented second CA", other + "  " + strings.ReplaceAll(issuer, "\n", "\n  "), true},
+		{"joined files", strings.TrimSpace(other) + issuer, true},
+		{"another CA, and the right one commented out", other + "# " + strings.ReplaceAll(issuer, "\n", "\n# "), false},
+	} {
+		file := filepath.Join(t.TempDir(), "ca.crt")
+		check(t, os.WriteFile(file, []byte(tt.contents), 0o644))
+		for _, args := range [][]string{{bin.Path, "get", "/secret"}, {python(), "from_env.py", "python", "{}"}, {"node", "from_env.js", "typescript", "{}"}} {
+			out, _ := command(t, []string{"HOLT_ENDPOINTS=" + server.URL, "HOLT_CA=" + file}, args[0], args[1:]...).CombinedOutput()
+			if read := strings.Contains(string(out), data); read != tt.trusted || !read && !strings.Contains(string(out), "certificate") {
+				t.Errorf("with %s, %s printed %q, want it to trust the server: %t", tt.name, filepath.Base(args[0]), out, tt.trusted)
+			}
+		}
 	}
 }

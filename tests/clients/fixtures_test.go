@@ -84,6 +84,7 @@ func TestThePythonServerFixtureWorksUnderPytest(t *testing.T) {
 		fi
 		env/bin/python -m pip install --quiet --no-index "$project"/dist/*.whl
 		cp "$project/test_fixture.py" .
+		export HOLT_TOKEN_FILE=missing HOLT_CA=missing # These belong to the developer's cluster.
 		env/bin/python -m pytest --strict-markers -W error test_fixture.py test_example.py`))
 }
 

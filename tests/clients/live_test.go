@@ -2,6 +2,8 @@ package clients
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
@@ -256,5 +258,169 @@ func TestALiveDocumentRecoversOnceItsSubtreeIsWithinTheZnodeLimit(t *testing.T) 
 		d.awaitLast("value", "1", "stale")
 		check(t, session.Close(t.Context()))
 		d.awaitLast("value", "1", "current")
+	})
+}
+
+// groupHistory changes a group of ephemerals, and remembers each of its states in the form that a driver prints.
+type groupHistory struct {
+	t       *testing.T
+	session *client.Session
+	path    string
+	members map[string]string
+	states  []string
+}
+
+// apply commits one transaction, which sets the data of members, or removes those whose data is empty.
+func (g *groupHistory) apply(changes map[string]string) {
+	var ops []wire.Op
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		path, data := g.path+"/"+name, changes[name]
+		switch {
+		case data == "":
+			ops = append(ops, client.DeleteOp(path, client.Any()))
+		case g.members[name] == "":
+			ops = append(ops, client.CreateOp(path, []byte(data), client.Making{Mode: client.Ephemeral, Parents: true}))
+		default:
+			ops = append(ops, client.SetOp(path, []byte(data), client.Any()))
+		}
+	}
+	_, err := g.session.Client().Txn(g.t.Context(), ops)
+	check(g.t, err)
+	maps.Copy(g.members, changes)
+	maps.DeleteFunc(g.members, func(_, data string) bool { return data == "" })
+	var words []string
+	for _, name := range slices.Sorted(maps.Keys(g.members)) {
+		words = append(words, name+"="+g.members[name])
+	}
+	g.states = append(g.states, strings.Join(words, " "))
+}
+
+// requireShownBy waits until a driver shows the current group, and checks that it has shown only earlier states, in order.
+func (g *groupHistory) requireShownBy(d *driver) {
+	g.t.Helper()
+	d.awaitLast("members", strings.Fields(g.states[len(g.states)-1])...)
+	remaining := g.states
+	for _, words := range d.printed("members") {
+		i := slices.Index(remaining, strings.Join(words, " "))
+		if i < 0 {
+			g.t.Errorf("%s showed the group %q after %q, want one that existed then or later", d.name, words, remaining[0])
+			return
+		}
+		remaining = remaining[i:]
+	}
+}
+
+// Transactions replace and update the members of a group, while each client's connection is cut at random. The events that
+// a client has missed then lack their data, because the history has no ephemerals. HOLT_TEST_SEED selects the changes and the
+// outages, although the timing still varies.
+func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	for _, seed := range tier.SeedRange(t, harness.Size[uint64](1, 10)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			group := &groupHistory{t: t, session: openSession(t, m.Client()), path: fmt.Sprint("/group-", seed), members: map[string]string{}}
+			group.apply(map[string]string{"a": "0", "b": "0"})
+			drivers := startDrivers(t, memberList, []*harness.Member{m}, time.Minute, steadySession)
+			for _, d := range drivers {
+				d.send("members", group.path)
+				d.await("members", 1)
+			}
+			for round := range harness.Size(3, 10) {
+				for _, d := range drivers {
+					d.proxies.set([]fault{badGateway, badGateway, lossy, healthy}[random.IntN(4)])
+				}
+				for step := range 60 {
+					data := fmt.Sprint(round*100 + step + 1)
+					name := slices.Sorted(maps.Keys(group.members))[random.IntN(len(group.members))]
+					if random.IntN(4) == 0 {
+						group.apply(map[string]string{name: "", "m" + data: data})
+					} else {
+						group.apply(map[string]string{name: data})
+					}
+				}
+				for _, d := range drivers {
+					d.proxies.set(lossy)
+				}
+				for _, d := range drivers {
+					group.requireShownBy(d)
+				}
+			}
+		})
+	}
+}
+
+// scriptResumedStreams makes the driver reconnect, and answers each stream that resumes at a position with an open event
+// and the given text. The stream then ends, or with stay remains silent. Streams that start anew reach the member.
+func (d *driver) scriptResumedStreams(text string, stay bool) {
+	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		position := r.Header.Get("Last-Event-ID")
+		if position == "" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Holt-Zxid", position)
+		w.Header().Set("Content-Type", "text/event-stream")
+		fmt.Fprintf(w, "event: open\nid: %s\ndata: {\"zxid\":%[1]s,\"leader\":\"a\"}\n\n%s", position, text)
+		if stay && http.NewResponseController(w).Flush() == nil {
+			<-r.Context().Done()
+		}
+	})
+	d.proxies.set(healthy)
+}
+
+// If the event that would bring a new member's data never arrives, as when an ACL hides it, the client reads the group again.
+func TestAMemberListDoesNotWaitForAHiddenEvent(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
+		group := &groupHistory{t: t, session: openSession(t, m.Client()), path: "/" + language, members: map[string]string{}}
+		group.apply(map[string]string{"old": "1"})
+		d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
+		d.send("members", group.path)
+		d.await("members", 1)
+		d.proxies.set(badGateway)
+		group.apply(map[string]string{"old": "", "new": "2"})
+		zxid := group.session.Client().Zxid()
+		d.scriptResumedStreams(fmt.Sprintf(`id: %d`+"\n"+`data: {"zxid":%[1]d,"events":[{"type":"NodeDeleted","path":"%s/old"},`+
+			`{"type":"NodeCreated","path":"%[2]s/new","superseded":true}]}`+"\n\n", zxid, group.path), true)
+		group.requireShownBy(d)
+	})
+}
+
+// A proxy cuts every resumed stream within its first message, so each connection opens but brings no change.
+func TestALiveValueGetsPastAMessageThatAlwaysBreaksItsStream(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
+		path := "/" + language
+		put(t, m.Client(), path, "old")
+		d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
+		d.send("live", path)
+		d.awaitValue("old", "current")
+		d.proxies.set(badGateway)
+		put(t, m.Client(), path, "new")
+		d.scriptResumedStreams(`data: {"zxid":`, false)
+		d.awaitValue("new", "current")
+	})
+}
+
+// The only endpoint of a watch is a member that is cut off. It accepts each connection, but names no leader.
+func TestAWatchWarnsOfAMemberWithoutALeader(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
+		d := startDriver(t, language, []*harness.Member{m}, callTimeout, steadySession)
+		d.proxies.intercept(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+			w.Header().Set("Holt-Zxid", "1")
+			w.Header().Set("Content-Type", "text/event-stream")
+			fmt.Fprint(w, "event: open\nid: 1\ndata: {\"zxid\":1,\"leader\":\"\"}\n\n")
+		})
+		d.send("watch", "/")
+		d.eventually("has warned", func() bool { return d.log.Has("may be missing changes, because its member has no leader") })
 	})
 }

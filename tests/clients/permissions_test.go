@@ -58,6 +58,47 @@ func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	}
 }
 
+// A lock whose release is denied for a while becomes free afterwards, although its session stays open. The client waits
+// longer after each denial.
+func TestADeniedReleaseIsRepeated(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forEachLanguage(t, func(t *testing.T, language string) {
+		const denials = 3
+		path := "/" + language
+		d := startDriver(t, language, []*harness.Member{m}, time.Minute, 10*time.Minute)
+		var attempts atomic.Int64
+		times := make(chan time.Time, denials+1)
+		d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Method == http.MethodDelete {
+				n := attempts.Add(1)
+				if n <= denials+1 {
+					times <- time.Now()
+				}
+				if n <= denials {
+					refuse(w, http.StatusForbidden, "no_auth", "")
+					return
+				}
+			}
+			next.ServeHTTP(w, r)
+		})
+		d.send("release", path)
+		d.await("released", 1)
+		d.eventually("has left the queue", func() bool {
+			_, _, entries := m.Get("/v1/children" + path)
+			return !strings.Contains(entries, "-lock-")
+		})
+		for range denials - 1 {
+			<-times
+		}
+		lastDenial := <-times
+		if pause := (<-times).Sub(lastDenial); pause < 1900*time.Millisecond {
+			t.Errorf("the release was repeated %v after its denial number %d, want at least 2 s", pause, denials)
+		}
+	})
+}
+
 // countReads counts the driver's reads and watches of a subtree from now on.
 func (d *driver) countReads(path string) *atomic.Int64 {
 	var reads atomic.Int64

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -84,6 +85,43 @@ func TestTheQueuesPageExamplesRun(t *testing.T) {
 	} {
 		if out, err := command(t, env, args[0], args[1:]...).CombinedOutput(); err != nil || string(out) != want {
 			t.Errorf("%s ended with %v and printed %q, want %q", args[0], err, out, want)
+		}
+	}
+}
+
+// The worker of docs/guides/partitions.md serves its partition again after an operator has killed its sessions.
+func TestThePartitionWorkerOutlastsALostSession(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	cmd := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, python(), "-c", `import holt, time
+client, me, tokens = holt.Client(), "a", set()
+def process_batch(partition, token):
+    if token not in tokens: print("serving")
+    tokens.add(token)
+    time.sleep(0.05)
+`+codeBlocks(readPage(t, "guides/partitions.md"), "python")[0]+"while True: serve(0)")
+	log := harness.NewLog(t, "worker")
+	cmd.Stdout, cmd.Stderr = log, log
+	check(t, cmd.Start())
+	t.Cleanup(func() { cmd.Wait() })
+	for round := 1; round <= 2; round++ {
+		harness.Eventually(t, time.Minute, fmt.Sprint("the worker has taken its partition for time number ", round), func() bool {
+			if log.Has("Traceback") {
+				t.Fatal("the worker has ended with an exception, want it to continue")
+			}
+			return strings.Count(log.String(), "serving") >= round
+		})
+		killSessions(t, m)
+	}
+}
+
+// killSessions ends all sessions, as an operator would.
+func killSessions(t *testing.T, m *harness.Member) {
+	t.Helper()
+	_, _, listed := m.Get("/v1/sessions")
+	for _, match := range regexp.MustCompile(`"owner":"(\w+)"`).FindAllStringSubmatch(listed, -1) {
+		if err := m.Client().KillSession(t.Context(), match[1]); !errors.Is(err, client.SessionExpired) { // It may have been closed since.
+			check(t, err)
 		}
 	}
 }

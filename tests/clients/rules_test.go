@@ -51,29 +51,37 @@ func TestEveryRuleHasTests(t *testing.T) {
 
 		"Retry a requested close in the background": closing,
 		"Never close a session because it is lost":  closing,
+		"Name a session after its process":          {"sessionNamesItsProcess"},
 
 		"Use a new `holder` and a new key for each acquisition": {"TestDelayedLockRequestsChangeNothing", "test_delayed_request", "a delayed request"},
 		"Wait for as long as the session lives":                 random,
 		"Check the lease after the lock is granted":             {"lateGrantIsIgnored", "test_grant_does_not_extend", "a grant does not extend"},
 		"Tell the holder when the lease ends":                   {"lostLockSaysWhy", "holderLearnsOfAKill", "holderWithoutReadWarns"},
-		"Leave no entry behind":                                 {"TestAbandonedLockRequestLeavesTheQueue", "test_delayed_request", "a delayed request"},
+		"Leave no entry behind":                                 {"TestAbandonedLockRequestLeavesTheQueue", "test_delayed_request", "a delayed request", "TestADeniedReleaseIsRepeated"},
+		"Give up a hold that the program cannot release":        {"TestAbandonedLockRequestLeavesTheQueue", "test_an_interrupted_acquisition", "test_a_hold_in_an_abandoned_generator", "a delayed request"},
+		"End every wait of a session with that session":         {"TestDoubleBarrierEndsWithItsSession", "TestThePartitionWorkerOutlastsALostSession", "killStopsAStandby"},
 
-		"Resume with `Last-Event-ID`":     {random[0], "TestWatchesDoNotResumeInAWipedCluster"},
-		"Report each `reset`":             {random[0], "TestWatchDeliversTheStateAfterAnInterruptedReset", "test_interrupted_reset", "an interrupted reset"},
-		"Check a silent member":           {"TestWaitersLeaveAMemberThatIsCutOff"},
-		"Do not rely on that check alone": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
-		"Outlast a proxy's own errors":    random,
+		"Resume with `Last-Event-ID`":              {random[0], "TestWatchesDoNotResumeInAWipedCluster"},
+		"Report each `reset`":                      {random[0], "TestWatchDeliversTheStateAfterAnInterruptedReset", "test_interrupted_reset", "an interrupted reset"},
+		"Check a silent member":                    {"TestWaitersLeaveAMemberThatIsCutOff"},
+		"Do not rely on that check alone":          {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
+		"Outlast a proxy's own errors":             random,
+		"Read a state at the speed of the network": {"TestASlowCallerGetsTheWholeState", "test_interrupted_reset", "an interrupted reset"},
+		"Warn of a member without a leader":        {"TestAWatchWarnsOfAMemberWithoutALeader"},
 
 		"Fail at the start": {"wrongAddressFailsAtTheStart"},
 		"After that, a live value ends only when it is closed": {random[0], "TestLiveValueOutlastsADenial"},
 		"A registration returns":                               {random[0], "deletedRegistrationReturns", "registrationNeedsNoRead"},
 		"A standby outlasts any outage":                        {random[0], "killStopsAStandby"},
 		"Omitted data is not empty data":                       random,
+		"Show only groups that existed":                        {"TestMemberListsShowOnlyGroupsThatExisted", "TestAMemberListDoesNotWaitForAHiddenEvent"},
+		"Never freeze in silence":                              {"TestALiveValueGetsPastAMessageThatAlwaysBreaksItsStream", "test_no_exception_of_a_parser", "test_child_does_not_keep", "a parser that throws"},
 
-		"Read a token file again": {"TestWaitersSurviveAPasswordRotation", "test_session_and_watch_survive", "a session and a watch survive"},
+		"Read a token file again":               {"TestWaitersSurviveAPasswordRotation", "test_session_and_watch_survive", "a session and a watch survive"},
+		"Trust the CAs that the command trusts": {"TestClientsTrustTheCAsThatTheCommandTrusts"},
 	}
 	var sources []byte
-	for _, pattern := range []string{"*_test.go", "testdata/*.py", "testdata/*.js", "../../httpapi/client/*_test.go"} {
+	for _, pattern := range []string{"*_test.go", "testdata/*.py", "testdata/*.js", "../../httpapi/client/*_test.go", "../../httpapi/client/recipes/*_test.go"} {
 		files, err := filepath.Glob(pattern)
 		check(t, err)
 		for _, file := range files {
@@ -118,7 +126,7 @@ func TestRulesWithScriptedResponses(t *testing.T) {
 			d := startDriver(t, language, []*harness.Member{m, m}, callTimeout, shortSession)
 			for _, scenario := range []func(*driver, *harness.Member, string){
 				wrongAddressFailsAtTheStart, writeMovesOnWithItsKey, redirectIsNotFollowed, explanationOutlivesTheDeadline, deletedRegistrationReturns,
-				additionsAreTolerated, killStopsAStandby, holderLearnsOfAKill, lostLockSaysWhy, lateGrantIsIgnored,
+				additionsAreTolerated, killStopsAStandby, holderLearnsOfAKill, sessionNamesItsProcess, lostLockSaysWhy, lateGrantIsIgnored,
 			} {
 				scenario(d, m, path)
 				d.proxies.intercept(nil)
@@ -258,6 +266,23 @@ func holderLearnsOfAKill(d *driver, m *harness.Member, path string) {
 	if !regexp.MustCompile(`operator|ended: killed|entry was deleted`).MatchString(message) {
 		d.t.Errorf("the loss was reported as %q, want its cause", message)
 	}
+}
+
+func sessionNamesItsProcess(d *driver, m *harness.Member, path string) {
+	host, err := os.Hostname()
+	check(d.t, err)
+	want := fmt.Sprintf(`"%s:%d"`, host, d.cmd.Process.Pid)
+	if d.language == "command" { // Each subcommand is a process of its own.
+		want = `"` + host + ":"
+	}
+	d.send("lock", path+"/named")
+	d.await("held", 1)
+	if _, _, lock := m.Get("/v1/locks" + path + "/named"); !strings.Contains(lock, want) {
+		d.t.Errorf("the lock is %s, want a holder named %s", lock, want)
+	}
+	_, err = m.Client().DeleteTree(d.t.Context(), path+"/named", client.Any())
+	check(d.t, err)
+	d.await("lost", 1)
 }
 
 // One member explains why it cannot renew, and the other is down.

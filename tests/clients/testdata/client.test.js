@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import dns from "node:dns";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import http, { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test as nodeTest } from "node:test";
@@ -475,6 +475,40 @@ test("a live value keeps the last good state", async ({ client, path }) => {
   assert.deepEqual([(await values.next()).value, live.error], [2, undefined]);
   setTimeout(() => live.close(), 10);
   assert.equal((await values.next()).done, true, "the iterator did not end after close()");
+});
+
+test("a parser that throws undefined still causes an error", async ({ client, path }) => {
+  await client.put(path, "good");
+  const live = await client.live(path, (text) => {
+    if (text !== "good") throw undefined;
+    return text;
+  });
+  await client.put(path, "bad");
+  await eventually(() => live.error);
+  assert.equal(live.value, "good");
+});
+
+test("errors are recognized in another bundle, and keep their names if it is minified", async ({ t, path }) => {
+  const copy = new URL("node_modules/holt-client-copy/", import.meta.url);
+  cpSync(new URL("node_modules/holt-client/", import.meta.url), copy, { recursive: true });
+  const other = await import(new URL("dist/node.js", copy));
+  const kinds = Object.keys(holt).filter((name) => holt[name].prototype instanceof Error);
+  for (const name of kinds) Object.defineProperty(other[name], "name", { value: "n" });
+  for (const name of kinds) {
+    const error = new other[name]("");
+    assert.equal(error.name, name);
+    assert.deepEqual(new Set(kinds.filter((kind) => error instanceof holt[kind])), new Set([name, "HoltError"]));
+  }
+  const client = new other.Client();
+  t.after(() => client.close());
+  await assert.rejects(client.get(path), holt.NoNode);
+
+  class Missing extends holt.NoNode {}
+  class Unrelated extends holt.NoNode {}
+  const own = new Missing("");
+  assert.deepEqual([own.name, own instanceof Missing, own instanceof other.NoNode, own instanceof Unrelated], ["Missing", true, true, false]);
+  assert.equal(new other.NoNode("") instanceof Missing, false);
+  for (const value of [new Error(), null, "NoNode", { name: "NoNode", code: "no_node" }]) assert.equal(value instanceof holt.HoltError, false);
 });
 
 test("a registration is recreated after its session is killed, and removed when it is closed", async ({ client, path }) => {

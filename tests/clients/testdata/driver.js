@@ -82,6 +82,12 @@ const commands = {
     say("holding", latestLock.held);
   },
 
+  async release(path) {
+    const lock = await (await client.session()).lock(path);
+    await lock.release().catch(() => undefined);
+    say("released");
+  },
+
   async contend(path) {
     const session = await client.session();
     while (!stopped) {

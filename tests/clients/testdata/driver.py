@@ -1,5 +1,6 @@
 """Drives the Python client. driver_test.go describes the commands."""
 
+import contextlib
 import itertools
 import logging
 import sys
@@ -84,6 +85,13 @@ def lock(path):
 
 def held():
     say("holding", str(locks[-1].held).lower())
+
+
+def release(path):
+    acquired = client.session().lock(path)
+    with contextlib.suppress(holt.HoltError):
+        acquired.release()
+    say("released")
 
 
 def contend(path):

@@ -1,6 +1,7 @@
 """Drives the asyncio client. driver_test.go describes the commands."""
 
 import asyncio
+import contextlib
 import itertools
 import logging
 import sys
@@ -98,6 +99,13 @@ async def hold(acquisition):
 
 async def held():
     say("holding", str(locks[-1].held).lower())
+
+
+async def release(path):
+    acquired = await (await client.session()).lock(path)
+    with contextlib.suppress(holt.HoltError):
+        await acquired.release()
+    say("released")
 
 
 async def contend(path):

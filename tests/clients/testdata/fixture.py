@@ -1,11 +1,12 @@
 """Checks holt.testing without a test framework. Then it prints the URL of a server and waits to be killed."""
 
+import os
 import socket
 import sys
 import unittest.mock
 
 import holt
-from holt.testing import Server
+from holt.testing import Server, holt_server
 
 raises = unittest.TestCase().assertRaisesRegex
 
@@ -32,6 +33,16 @@ with Server(seed={"app": {"port": 8080, "pin": "1234"}}) as server:
 with raises(ConnectionRefusedError, ""):
     socket.create_connection(server.zookeeper.split(":"))
 server.close()
+
+# Without pytest, the fixture is a plain generator. It hides the developer's login from from_env.
+with unittest.mock.patch.dict(os.environ, HOLT_TOKEN_FILE="missing", HOLT_CA="missing"):
+    request = unittest.mock.Mock(**{"node.iter_markers.return_value": []})
+    monkeypatch = unittest.mock.Mock(
+        setenv=os.environ.__setitem__, delenv=lambda name, raising: os.environ.pop(name, None)
+    )
+    for _ in holt_server(request, monkeypatch, {}):
+        with holt.Client.from_env() as client:
+            client.put("/colour", "blue")
 
 print(survivor.url)
 sys.stdin.read()

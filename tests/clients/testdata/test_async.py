@@ -18,6 +18,11 @@ import holt
 import test_client
 from test_client import LONG_SESSION, Case, forward, lose
 
+try:
+    import greenlet
+except ImportError:
+    greenlet = None
+
 REPLACED_BY_ASYNC_CLIENT = {"lock_async", "take_async", "wait_for_async"}
 PATIENCE = 30
 RACES = {
@@ -50,6 +55,30 @@ def parameters(function):
 
 async def forever():
     await asyncio.Future()
+
+
+async def in_greenlet(function):
+    """Runs a blocking function that awaits through its argument, in the way that SQLAlchemy does."""
+    worker = greenlet.greenlet(function)
+    awaitable = worker.switch(greenlet.getcurrent().switch)
+    while not worker.dead:
+        try:
+            result = await awaitable
+        except BaseException as error:  # noqa: BLE001 (The greenlet raises it.)
+            awaitable = worker.throw(error)
+        else:
+            awaitable = worker.switch(result)
+
+
+async def in_group(work):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(work)
+
+
+PLACES = {"directly": lambda work: work, "in a task": asyncio.create_task, "in gather": asyncio.gather}
+"""The ways in which a body can await its work."""
+if sys.version_info >= (3, 11):
+    PLACES["in a TaskGroup"] = in_group
 
 
 class AsyncCase(Case, unittest.IsolatedAsyncioTestCase):
@@ -343,14 +372,30 @@ class Losses(AsyncCase):
                     await asyncio.sleep(PATIENCE)
             await asyncio.sleep(PATIENCE)
 
-        async def in_group(work):
-            async with asyncio.TaskGroup() as group:
-                group.create_task(work)
+        async def poll_futures():
+            began = time.monotonic()
+            while time.monotonic() - began < 2 * PATIENCE:
+                future = asyncio.Future()
+                asyncio.get_running_loop().call_soon(lambda future=future: future.done() or future.set_result(None))
+                await asyncio.wait_for(future, PATIENCE)
 
-        places = {"directly": lambda work: work, "in a task": asyncio.create_task, "in gather": asyncio.gather}
-        if sys.version_info >= (3, 11):
-            places["in a TaskGroup"] = in_group
-        for (name, place), work in itertools.product(places.items(), (poll, swallow)):
+        def retry(wait):
+            while True:
+                with contextlib.suppress(ConnectionError):
+                    try:
+                        wait(asyncio.sleep(2 * PATIENCE))
+                    finally:
+                        if next(failures) < 3:
+                            raise ConnectionError("the rollback has failed")
+
+        def retry_in_greenlet():
+            nonlocal failures
+            failures = itertools.count()
+            return in_greenlet(retry)
+
+        failures = None
+        works = [poll, poll_futures, swallow] + [retry_in_greenlet] * bool(greenlet)
+        for (name, place), work in itertools.product(PLACES.items(), works):
 
             async def body(lock, place=place, work=work):
                 asyncio.get_running_loop().call_later(0.01, lose, lock)
@@ -386,10 +431,6 @@ class Losses(AsyncCase):
             except OSError:
                 await clean_up()
 
-        async def in_group():
-            async with asyncio.TaskGroup() as group:
-                group.create_task(in_finally())
-
         async def in_generator():
             async def items():
                 yield await in_finally()
@@ -407,7 +448,7 @@ class Losses(AsyncCase):
             "in wait_for": lambda: asyncio.wait_for(in_finally(), PATIENCE),
         }
         if sys.version_info >= (3, 11):
-            cleanups["in a TaskGroup"] = in_group
+            cleanups["in a TaskGroup"] = lambda: in_group(in_finally())
         for name, work in cleanups.items():
 
             async def body(lock, work=work):
@@ -418,6 +459,121 @@ class Losses(AsyncCase):
                 cleaned.clear()
                 await self.assert_loses(body)
                 self.assertTrue(cleaned)
+
+    @unittest.skipUnless(greenlet, "this environment lacks greenlet")
+    async def test_a_cleanup_in_a_greenlet_is_not_cancelled(self):
+        def statement(wait):
+            try:
+                wait(forever())
+            finally:
+                wait(asyncio.sleep(0.05))
+                cleaned.append(True)
+
+        for name, place in PLACES.items():
+
+            async def body(lock, place=place):
+                asyncio.get_running_loop().call_later(0.01, lose, lock)
+                await place(in_greenlet(statement))
+
+            with self.subTest(place=name):
+                cleaned = []
+                await self.assert_loses(body)
+                self.assertTrue(cleaned)
+
+    @unittest.skipUnless(greenlet, "this environment lacks greenlet")
+    async def test_a_loss_does_not_replace_a_cancellation_that_a_greenlet_is_handling(self):
+        def statement(wait):
+            try:
+                wait(forever())
+            finally:
+                lose(lock)
+                wait(forever())
+
+        async def hold():
+            async with lock:
+                asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+                await in_greenlet(statement)
+
+        lock = await self.subject.lock(self.path)
+        task = asyncio.create_task(hold())
+        await asyncio.wait([task], timeout=PATIENCE)
+        self.assertTrue(task.cancelled(), task)
+
+    async def test_the_workers_of_a_lost_session_are_cancelled_once(self):
+        """A leader and its workers hold locks of one session, whose losses reach the event loop in any order."""
+
+        async def worker(session, path):
+            async with session.lock(path) as lock:
+                locks.append(lock)
+                try:
+                    await forever()
+                finally:
+                    await asyncio.sleep(0.05)
+                    cleaned.append(True)
+
+        async def lead(place, path):
+            async with self.subject.session() as session, session.lock(f"{path}/leader"):
+                await place(worker(session, f"{path}/item"))
+
+        async def expire(lock):
+            asyncio.get_running_loop().call_soon(lock._on_end)  # The worker learns of it first.
+            lose(lock)
+
+        async def kill(lock):
+            await asyncio.sleep(1.5)  # By now, the entries are being watched.
+            test_client.run_holt("session", "kill", self.client.exists(lock.path).ephemeral_owner)
+
+        for n, ((name, place), end) in enumerate(itertools.product(PLACES.items(), (expire, kill))):
+            with self.subTest(place=name, end=end.__name__):
+                locks, cleaned = [], []
+                task = asyncio.create_task(lead(place, f"{self.path}/{n}"))
+                await eventually(lambda locks=locks: locks)
+                await end(locks[0])
+                await asyncio.wait([task], timeout=PATIENCE)
+                self.assertIsInstance(task.exception(), holt.LockLost)
+                self.assertTrue(cleaned)
+
+    async def test_a_worker_that_its_lost_leader_does_not_await_is_cancelled_too(self):
+        async def worker():
+            async with session.lock(f"{self.path}/item") as lock:
+                lose(lock)
+                await forever()
+
+        session = await self.subject.session()
+        with self.assertRaises(holt.LockLost):
+            async with session.lock(f"{self.path}/leader"):
+                detached = asyncio.create_task(worker())
+                await forever()
+        with self.assertRaises(holt.LockLost):
+            await asyncio.wait_for(detached, PATIENCE)
+
+    async def test_a_body_that_outlives_its_loss_gets_a_warning(self):
+        async def body(lock):
+            try:
+                lose(lock)
+                await forever()
+            finally:
+                await asyncio.sleep(0.1)
+
+        with mock.patch("holt._async_interrupt.SLOW_BODY_TIME", 0.01), self.assertLogs("holt") as logs:
+            await self.assert_loses(body)
+        self.assertIn("still running", "".join(logs.output))
+
+    async def test_a_missing_attribute_of_asyncio_gets_a_warning(self):
+        class Opaque(asyncio.Task):
+            @property
+            def _must_cancel(self):
+                raise AttributeError
+
+        async def hold():
+            async with self.subject.lock(self.path):
+                pass
+
+        with self.assertNoLogs("holt"), mock.patch("holt._async_tasks._examined", set()):
+            await hold()
+        with self.assertLogs("holt") as logs:
+            await Opaque(hold())
+        self.assertIn("_must_cancel", "".join(logs.output))
 
     async def test_a_lock_that_the_cleanup_takes_is_protected_too(self):
         async def body(lock):
@@ -475,6 +631,50 @@ class Cancellations(AsyncCase):
             await asyncio.wait([task])
             opened.set()
             await eventually(lambda: not self.sessions(), self.sessions)
+
+    async def test_a_hold_in_an_abandoned_generator_is_given_up(self):
+        """The consumer is cancelled, and nothing closes the generator. That is how FastAPI ends a streamed response."""
+        blocking = self.connect(session_timeout=LONG_SESSION, name=self.name)
+        queue = f"{self.path}-queue"
+        self.client.enqueue(queue, "sweep")
+
+        async def stream(hold):
+            async with hold:
+                yield
+
+        async def consume(generator):
+            async for _ in generator:
+                asyncio.current_task().cancel()
+                await forever()
+
+        def is_free():
+            return not self.sessions()
+
+        def is_unclaimed():
+            return not self.client.children(f"{queue}/{self.client.children(queue)[0]}")
+
+        for start, is_given_up, error in [
+            (lambda: self.subject.lock(self.path), is_free, holt.LockLost),
+            (self.subject.session, is_free, StopAsyncIteration),
+            (lambda: self.subject.register(f"{self.path}-registration"), is_free, StopAsyncIteration),
+            (lambda: blocking.lock_async(self.path), is_free, StopAsyncIteration),
+            (lambda: self.subject.take(queue), is_unclaimed, holt.ClaimLost),
+            (lambda: blocking.take_async(queue), is_unclaimed, StopAsyncIteration),
+        ]:
+            generator = stream(start())
+            with self.assertLogs("holt") as logs:
+                await asyncio.wait([asyncio.create_task(consume(generator))])
+            self.assertIn("generator", "".join(logs.output))
+            await eventually(is_given_up, self.sessions)
+            with self.assertRaises(error):
+                await anext(generator)
+
+    async def test_a_hold_can_be_entered_in_one_task_and_left_in_another(self):
+        async with contextlib.AsyncExitStack() as stack:
+            session = await asyncio.create_task(stack.enter_async_context(self.subject.session()))
+            lock = await asyncio.create_task(stack.enter_async_context(session.lock(self.path)))
+            await lock.transaction().commit()
+        self.assertEqual(self.sessions(), [])
 
     async def test_close_covers_a_session_that_is_being_opened(self):
         url, held, opened = self.gate(lambda method, target: target.startswith("/v1/sessions?"))

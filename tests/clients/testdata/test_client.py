@@ -5,6 +5,7 @@ import contextlib
 import faulthandler
 import http.client
 import http.server
+import itertools
 import json
 import os
 import pathlib
@@ -424,6 +425,21 @@ class Resolver(Case):
         with mock.patch("socket.getaddrinfo", getaddrinfo):
             self.assertEqual(self.client.get("/").path, "/")
 
+    def test_no_mutex_is_held_while_a_lookup_starts(self):
+        """Under gevent, starting a thread runs other greenlets, which would block the process on a real mutex."""
+        client = self.connect_by_name(lambda: None)
+        start = threading.Thread.start
+        blocked = []
+
+        def switch(thread):
+            if thread.name == "holt lookup":
+                blocked.append(client._cluster.endpoints[0]._resolver._mutex.get().locked())
+            start(thread)
+
+        with mock.patch.object(threading.Thread, "start", switch):
+            client.get("/")
+        self.assertEqual(set(blocked), {False})
+
     def connect_by_name(self, before_lookup):
         """Returns a client whose every call needs a lookup, because the relay keeps no connection."""
         resolve = socket.getaddrinfo
@@ -631,6 +647,44 @@ class Forks(Case):
         self.in_child(work)
         verify()
 
+    def test_child_does_not_keep_a_value_that_was_being_replaced(self):
+        """The process forks while its parser is working on a new version."""
+        parent = os.getpid()
+        parsing, forked = threading.Event(), threading.Event()
+
+        def parse(data):
+            if "new" in str(data) and os.getpid() == parent:
+                parsing.set()
+                forked.wait(120)
+            return str(data)
+
+        for follow, path in (self.client.live, f"{self.path}/key"), (self.client.live_document, self.path):
+            self.client.put(f"{self.path}/key", "old", parents=True)
+            parsing.clear()
+            forked.clear()
+            with follow(path, parse) as live:
+                self.client.put(f"{self.path}/key", "new")
+                eventually(parsing.is_set)
+                try:
+                    self.in_child(lambda live=live: eventually(lambda: "new" in live.value, lambda: live.error))
+                finally:
+                    forked.set()
+
+    def test_async_for_continues_in_a_child_until_the_value_is_closed(self):
+        client = holt.AsyncClient()
+        self.addCleanup(lambda: asyncio.run(client.close()))
+        self.client.put(self.path, "1")
+        live = asyncio.run(client.live(self.path, int))
+
+        async def follow():
+            async for value in live:
+                if value == 1:
+                    await client.put(self.path, "2")
+                else:
+                    asyncio.get_running_loop().call_soon(live._live.close)
+
+        self.in_child(lambda: asyncio.run(asyncio.wait_for(follow(), 60)))
+
     def test_child_neither_holds_nor_releases_what_its_parent_has(self):
         """A forked child sees its parent's lock as lost and can take locks of its own. Releasing the inherited lock and
         registration, and closing the client, leave both in place for the parent.
@@ -773,6 +827,61 @@ class Locks(Case):
             eventually(lambda: leader.value and leader.value.data == b"b", lambda: leader.value)
 
 
+class TimeLimit(Exception):
+    """Stands for the exception of a signal handler, such as Celery's soft time limit."""
+
+
+class Interruptions(Case):
+    def interrupt(self, acquire, step):
+        """Raises TimeLimit in the call with the given number. Returns whether the acquisition got that far."""
+        steps = itertools.count()
+        modules = tuple(f"_{name}.py" for name in ("client", "session", "lease", "lock", "queue", "registration"))
+
+        def trace(frame, event, _):
+            caller = frame.f_back.f_code.co_filename
+            if caller.endswith(modules) and caller != __file__ and next(steps) == step:
+                raise TimeLimit
+
+        sys.settrace(trace)
+        try:
+            hold = acquire()
+        except TimeLimit:
+            return True
+        finally:
+            sys.settrace(None)
+        hold.__exit__(TimeLimit, TimeLimit(), None)
+        return False
+
+    def test_an_interrupted_acquisition_leaves_nothing_behind(self):
+        """Afterwards nothing is held, and no session is being renewed except for those that the client still uses."""
+        name = self.id()
+        client = self.connect(session_timeout=LONG_SESSION, name=name)
+        shared = client.session()
+        queue = f"{self.path}-queue"
+        client.enqueue(queue, "sweep")
+
+        def renewed():
+            return sum(thread.name == "holt keepalive" for thread in threading.enumerate())
+
+        def held():
+            sessions = json.loads(forward("GET", "/v1/sessions?include=holds", {}, b"")[2])["sessions"]
+            return [each for each in sessions if each.get("name") == name and each["holds"]["ephemerals"]]
+
+        eventually(lambda: renewed() == 1, renewed)
+        for kind, acquire, sessions in [
+            ("session", client.session, 1),
+            ("lock", lambda: client.lock(self.path), 1),
+            ("lock in a session", lambda: shared.lock(self.path), 1),
+            ("registration", lambda: client.register(f"{self.path}-registration"), 1),
+            ("claim", lambda: client.take(queue, backoff=0, timeout=60), 2),
+        ]:
+            with self.subTest(kind):
+                interrupted = next(step for step in range(1000) if not self.interrupt(acquire, step))
+                self.assertGreater(interrupted, 5)
+                eventually(lambda: not held(), held)
+                eventually(lambda sessions=sessions: renewed() == sessions, renewed)
+
+
 class Watches(Case):
     def test_interrupted_watch_does_not_end_silently(self):
         """After KeyboardInterrupt interrupts next(), another next() raises HoltError instead of StopIteration."""
@@ -895,6 +1004,28 @@ class Watches(Case):
             self.client.put(self.path, "2")
             self.assertEqual((next(values), live.error), (2, None))
         self.assertEqual(list(values), [])
+
+    def test_no_exception_of_a_parser_stops_other_values(self):
+        """An exception such as gevent.Timeout, which is no Exception, is reported until the parser succeeds."""
+
+        def parse(data):
+            if data == b"bad":
+                raise asyncio.CancelledError
+            return int(data)
+
+        paths = [self.path, f"{self.path}-other"]
+        for path in paths:
+            self.client.put(path, "1")
+        live, other = self.client.live(paths[0], parse), self.client.live(paths[1], int)
+        self.client.put(self.path, "bad")
+        eventually(lambda: live.error)
+        self.assertIsInstance(live.error.__cause__, asyncio.CancelledError)
+        self.client.put(paths[1], "2")
+        eventually(lambda: other.value == 2, lambda: other.error)
+        time.sleep(1.5)  # The next attempt fails too.
+        self.assertEqual((live.value, bool(live.error)), (1, True))
+        self.client.put(self.path, "2")
+        eventually(lambda: live.value == 2 and not live.error, lambda: live.error)
 
     def test_live_values_keep_updating_in_order_while_more_are_added(self):
         self.client.put(self.path, "0")

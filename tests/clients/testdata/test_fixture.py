@@ -11,7 +11,7 @@ def holt_options():
 
 @pytest.mark.parametrize("attempt", range(2))
 def test_each_test_has_its_own_server(holt_server, attempt):
-    with holt.Client() as client:
+    with holt.Client.from_env() as client:
         assert client.get("/source").text == "options"
         client.create("/once", str(attempt))
 
