@@ -73,8 +73,8 @@ export class Client extends Znodes implements AsyncDisposable {
     this.#closer = new Closer(cluster);
     this.#hub = new Hub(cluster, lifetime);
     this.#sessionTimeout = sessionTimeout;
-    this.#name = options.name ?? platform.processName;
-    this.#worker = new Worker(() => this.#openLease(), this.#name ?? "");
+    this.#name = options.name;
+    this.#worker = new Worker(() => this.#openLease(), options.name ?? platform.processName ?? "");
   }
 
   async #openLease(signal?: AbortSignal, timeout = this.#sessionTimeout): Promise<Lease> {

@@ -13,7 +13,7 @@ from typing import Any, Literal, TypeVar, overload
 from ._closer import Closer
 from ._cluster import Cluster
 from ._credentials import Credentials
-from ._environment import connection_settings, process_name
+from ._environment import connection_settings
 from ._errors import Closed, HoltError, SessionExpired, Unavailable
 from ._http import Endpoint
 from ._lease import Lease
@@ -123,8 +123,7 @@ class Client(Znodes, Closing):
         """Opens a session. The server adjusts the timeout to its limits."""
         self._background.check()
         timeout = self._session_timeout if timeout is None else timeout
-        name = process_name() if self._name is None else self._name
-        lease = Lease(self._cluster, self._closers.get(), self._lifetime, timeout, name)
+        lease = Lease(self._cluster, self._closers.get(), self._lifetime, timeout, self._name)
         try:
             lease.start()
             self._remember(lease)
