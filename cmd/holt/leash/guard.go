@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -42,6 +43,10 @@ const (
 	// relayTime is how long a program such as sudo gets to pass SIGTERM on to a process that the guardian may not signal.
 	// It must be less than minKillMargin.
 	relayTime = 100 * time.Millisecond
+	// echoTime is how far apart the two signals may arrive that an enclosing guardian sends to this one and to its holder.
+	echoTime = time.Second
+	// sweepInterval is how often the guardian checks whether a process that it has spared is due for SIGTERM.
+	sweepInterval = 250 * time.Millisecond
 	// warningWait is how long a guardian that has finished waits for a full standard error.
 	warningWait = time.Second
 )
@@ -58,19 +63,20 @@ type settings struct {
 	awaitBackground bool
 	displaced       displaced
 	service         bool
+	witnessed       bool // whether the holder replies to "remaining" with "checked"
 }
 
 // String encodes the settings. New fields go last, where the guardian of an older release ignores them.
 func (s settings) String() string {
 	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans, " ", s.jobControl,
-		" ", s.awaitBackground, " ", s.displaced.byControl, " ", s.displaced.byStatus, " ", s.service)
+		" ", s.awaitBackground, " ", s.displaced.byControl, " ", s.displaced.byStatus, " ", s.service, " ", s.witnessed)
 }
 
 // parseSettings is the inverse of String. Only the first field is required.
 func parseSettings(text string) (s settings, err error) {
 	var length, grace string
 	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans, &s.jobControl,
-		&s.awaitBackground, &s.displaced.byControl, &s.displaced.byStatus, &s.service)
+		&s.awaitBackground, &s.displaced.byControl, &s.displaced.byStatus, &s.service, &s.witnessed)
 	s.grace, _ = time.ParseDuration(grace)
 	if s.length, err = time.ParseDuration(length); s.length > 0 {
 		s.grace = s.length / termDivisor
@@ -100,8 +106,31 @@ type guardian struct {
 	lost          bool      // whether "lost" has been sent
 	unstoppable   bool      // whether "unstoppable" has been sent
 
+	received    receipts  // the requests to stop that the supervised processes have received
+	signalled   bool      // whether the holder has passed on any signal
+	termAskedAt time.Time // when the holder last passed on SIGTERM, or zero
+	termCovered bool      // whether the guardian's own SIGTERM stands in for the next one that the holder passes on
+	witnessedAt time.Time // when the holder last reported a signal for its whole process group, or zero
+	checkEnd    time.Time // when the wait for "checked" ends; zero if there is no such wait
+	nextSweep   time.Time // when sweep is due again; zero unless it has spared a process
+	enclosed    bool      // whether the guardian of an enclosing holder has begun to stop the command
+
 	warned   map[string]bool // the formats of the warnings so far
 	warnings sync.WaitGroup  // the warnings that are being written
+}
+
+// A receipt records the request to stop that a process has received. The zero value means that there was none.
+type receipt struct {
+	signal syscall.Signal
+	at     time.Time
+}
+
+// with returns the receipt after another signal. Only another SIGTERM replaces a SIGTERM.
+func (r receipt) with(sig syscall.Signal) receipt {
+	if r.signal == syscall.SIGTERM && sig != syscall.SIGTERM {
+		return r
+	}
+	return receipt{sig, time.Now()}
 }
 
 // init runs the guardian before the rest of the program is initialized. The guardian starts while the holder's lock is
@@ -138,13 +167,14 @@ func Guard(args []string) error {
 		settings:   s,
 		status:     status,
 		background: newBackgroundWork(),
+		received:   receipts{},
 		warned:     map[string]bool{},
 	}
 	if err := cmp.Or(controlErr, statusErr); err != nil {
 		g.send("failed 125 cannot pass the file descriptors on to the command: %s", err)
 		return nil
 	}
-	becomeGuardian()
+	stopRequests := becomeGuardian()
 	messages := readLines(control)
 	if !g.awaitLease(messages) {
 		g.send("failed 125 %s", leaseTooShort)
@@ -160,7 +190,7 @@ func Guard(args []string) error {
 	}
 	g.startedAt = time.Now()
 	g.send("started %d", g.pid)
-	g.supervise(messages, reapChildren())
+	g.supervise(messages, reapChildren(), stopRequests)
 	g.send("ended %d", g.result.Status)
 	g.awaitWarnings()
 	return nil
@@ -211,7 +241,10 @@ func (g *guardian) start(args []string) error {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), settingsVariable+"="+g.id)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.SysProcAttr = commandAttributes(!g.sharedGroup)
+	// As the leader of a group, setsid(1) would fork and exit at once, and the job would be stopped as a daemon. Otherwise
+	// it creates the group itself.
+	createsGroup := filepath.Base(args[0]) == "setsid" && !g.keepOrphans
+	cmd.SysProcAttr = commandAttributes(!g.sharedGroup && !createsGroup)
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -262,7 +295,7 @@ func reapChildren() <-chan childEvent {
 }
 
 // supervise is the guardian's event loop. It returns when no supervised process is left.
-func (g *guardian) supervise(messages <-chan string, children <-chan childEvent) {
+func (g *guardian) supervise(messages <-chan string, children <-chan childEvent, stopRequests <-chan os.Signal) {
 	for children != nil || !tracksDescendants && g.hasProcesses() {
 		select {
 		case line, ok := <-messages:
@@ -280,6 +313,8 @@ func (g *guardian) supervise(messages <-chan string, children <-chan childEvent)
 			} else if e.pid == g.pid {
 				g.handleCommandEvent(e.status)
 			}
+		case <-stopRequests:
+			g.joinEnclosingStop()
 		case <-time.After(g.sleepTime()):
 		}
 		if g.notification != 0 && g.notify(g.notification, time.Since(g.startedAt) >= startupTime) {
@@ -299,10 +334,19 @@ func (g *guardian) handleMessage(line string) {
 	case word == "left":
 		g.leaseEnd = time.Now().Add(time.Duration(n) * time.Millisecond)
 	case word == "signal":
-		g.noteSignal(syscall.Signal(n))
-		g.forward(syscall.Signal(n))
+		if g.acceptSignal(syscall.Signal(n)) {
+			g.forward(syscall.Signal(n))
+		}
 	case word == "signalled":
-		g.noteSignal(syscall.Signal(n))
+		// The other signals were completed when they were witnessed, but the holder may delay or withhold SIGTERM.
+		sweptSince := g.terminatedAt.After(g.witnessedAt)
+		if sig := syscall.Signal(n); g.acceptSignal(sig) && sig == syscall.SIGTERM && !sweptSince {
+			g.completeGroupSignal(sig)
+		}
+	case word == "witnessed":
+		g.handleGroupSignal(syscall.Signal(n))
+	case word == "checked":
+		g.checkEnd = time.Time{}
 	case word == "notify":
 		g.notification = syscall.Signal(n)
 	}
@@ -316,20 +360,58 @@ func (g *guardian) noteSignal(sig syscall.Signal) {
 	}
 }
 
+// acceptSignal records a signal that the holder passes on, and reports whether it must be delivered.
+func (g *guardian) acceptSignal(sig syscall.Signal) bool {
+	g.noteSignal(sig)
+	g.signalled = true
+	if sig == syscall.SIGTERM {
+		g.termAskedAt = time.Now()
+		if g.termCovered {
+			g.termCovered = false
+			return false
+		}
+	}
+	// Once the command has exited, its remaining processes are either kept, or named and stopped by stopIfDue.
+	return !g.exited || !g.awaitBackground || !g.terminatedAt.IsZero()
+}
+
+// handleGroupSignal responds to a signal that the holder's process group has received, such as Ctrl-C.
+func (g *guardian) handleGroupSignal(sig syscall.Signal) {
+	g.witnessedAt = time.Now()
+	g.recordGroupSignal(sig)
+	if kept := g.exited && g.keepOrphans; sig != syscall.SIGTERM && !kept {
+		g.completeGroupSignal(sig)
+	}
+}
+
+// joinEnclosingStop sends SIGTERM to the supervised processes on behalf of an enclosing guardian, which cannot know
+// which of them have received it. That guardian sends SIGTERM to the holder too, and SIGKILL after its own grace period.
+func (g *guardian) joinEnclosingStop() {
+	if g.enclosed {
+		return
+	}
+	g.enclosed = true
+	g.termCovered = time.Since(g.termAskedAt) > echoTime
+	g.noteSignal(syscall.SIGTERM)
+	if g.terminatedAt.IsZero() {
+		g.received.forgetBefore(time.Now().Add(-echoTime))
+		g.sweep(true)
+	} else if !g.nextSweep.IsZero() {
+		g.sweep(true)
+	}
+}
+
 // forward passes a signal on to the command.
 func (g *guardian) forward(sig syscall.Signal) {
-	if g.exited && g.awaitBackground {
-		return // The remaining processes are either kept, or named and stopped by stopIfDue.
-	}
 	if !g.exited && isForbidden(g.pid) {
 		g.warnOfForbidden()
 	}
 	// A server tells its own workers about SIGTERM and SIGHUP, but a shell does not. Parents such as make and npm expect
 	// the keyboard's signals to reach the whole group.
 	if (sig == syscall.SIGTERM || sig == syscall.SIGHUP) && !g.exited && !mayBeShell(g.pid) {
-		_ = syscall.Kill(g.pid, sig)
+		g.forwardToCommand(sig)
 	} else {
-		g.signalGroup(sig)
+		g.forwardToGroup(sig)
 	}
 	if g.jobControl {
 		g.signalGroup(syscall.SIGCONT) // A process that waits for the terminal cannot act on the signal.
@@ -366,6 +448,10 @@ func (g *guardian) handleExit(r Result) {
 		return
 	}
 	g.send("remaining")
+	if g.witnessed {
+		// A signal for the holder's group may have ended the command, and the holder may not have reported it yet.
+		g.checkEnd = time.Now().Add(2 * witnessTimeout)
+	}
 	if g.awaitBackground && !g.lost && !g.endedBySignal() {
 		g.backgroundEnd = time.Now().Add(backgroundTime)
 	}
@@ -416,8 +502,10 @@ func (g *guardian) sleepTime() time.Duration {
 	switch {
 	case g.notification != 0, g.exited && !tracksDescendants, !g.backgroundEnd.IsZero(), !g.relayEnd.IsZero():
 		return pollInterval
-	case g.unstoppable && time.Since(g.terminatedAt) > g.grace+idleInterval:
+	case !g.terminatedAt.IsZero() && time.Since(g.terminatedAt) > g.grace+idleInterval:
 		return idleInterval // The wait may last for hours, and each round of SIGKILL reads the list of all processes.
+	case !g.nextSweep.IsZero():
+		return max(min(g.untilNextSignal(), time.Until(g.nextSweep)), pollInterval)
 	}
 	return min(max(g.untilNextSignal(), pollInterval), idleInterval)
 }
@@ -428,8 +516,12 @@ func (g *guardian) stopIfDue() {
 	if !g.backgroundEnd.IsZero() && g.background.onlyDaemonsRemain() {
 		g.backgroundEnd = time.Time{}
 	}
-	if g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 {
+	awaitsCheck := time.Now().Before(g.checkEnd) && !g.leaseAtRisk()
+	if g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 && !awaitsCheck {
 		g.terminate()
+	}
+	if urgent := g.isUrgent(); !g.nextSweep.IsZero() && (urgent || time.Now().After(g.nextSweep)) {
+		g.sweep(urgent)
 	}
 	if g.terminatedAt.IsZero() || time.Now().Before(g.relayEnd) {
 		return
@@ -442,14 +534,42 @@ func (g *guardian) stopIfDue() {
 	g.relayEnd = time.Time{}
 }
 
-// terminate sends SIGTERM to all supervised processes, which begins the grace period.
+// leaseAtRisk reports whether the lease is about to expire, or is no longer renewed because the holder is gone.
+func (g *guardian) leaseAtRisk() bool {
+	return g.length > 0 && (g.holderGone || g.leaseAbove(g.grace) <= 0)
+}
+
+// isUrgent reports whether every process must get SIGTERM now. After joinEnclosingStop, all of them have had it.
+func (g *guardian) isUrgent() bool { return g.leaseAtRisk() && !g.enclosed }
+
+// isStopping reports whether a process with the given receipt can be left to stop itself and its descendants for now.
+// After a signal other than SIGTERM, which may have another meaning, that holds for at most half of the grace period.
+func (g *guardian) isStopping(r receipt) bool {
+	return r.signal == syscall.SIGTERM || time.Since(r.at) < reactionTime && time.Since(g.terminatedAt) < g.grace/2
+}
+
+// sweep sends SIGTERM to the supervised processes that have not received it. Unless it is urgent, it spares those that
+// are stopping already, with their descendants, and is repeated later.
+func (g *guardian) sweep(urgent bool) {
+	g.nextSweep = time.Time{}
+	if spared := g.sendTerm(urgent); spared {
+		g.nextSweep = time.Now().Add(sweepInterval)
+	}
+}
+
+// terminate sends SIGTERM to the supervised processes, which begins the grace period.
 func (g *guardian) terminate() {
 	g.terminatedAt = time.Now()
 	g.backgroundEnd = time.Time{}
+	g.termCovered = g.termCovered || !g.signalled
 	if !g.exited {
 		g.reportLost()
 	}
-	reached, forbidden := g.signalAll(syscall.SIGTERM, syscall.SIGCONT)
+	reached, forbidden := g.signalAll()
+	if g.isUrgent() {
+		g.received = receipts{} // A loss is a new reason to stop.
+	}
+	g.sweep(g.isUrgent())
 	if forbidden != "" {
 		g.relayEnd = g.terminatedAt.Add(relayTime)
 	}

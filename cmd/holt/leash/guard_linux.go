@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
-	"path/filepath"
+	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -18,17 +18,24 @@ import (
 // tracksDescendants reports whether the guardian can find descendants outside the command's process group.
 const tracksDescendants = true
 
-// maxKillRounds bounds how often killByEnvironment looks for processes that were forked in the meantime.
+// maxKillRounds bounds how often killSurvivors looks for processes that were forked in the meantime.
 const maxKillRounds = 50
 
 // maxNamedProcesses is the number of processes that a warning names.
 const maxNamedProcesses = 10
 
+// stopRequest is the signal with which a guardian asks a nested one to send SIGTERM to its processes. It is a real-time
+// signal that no tool sends, and that the guardian of an older release ignores.
+const stopRequest = syscall.Signal(60)
+
 // becomeGuardian makes this process adopt its orphaned descendants. It also renames the process, so that it survives
-// "killall -9 holt" and can stop the command.
-func becomeGuardian() {
+// "killall -9 holt" and can stop the command. The channel receives stopRequest.
+func becomeGuardian() (stopRequests <-chan os.Signal) {
+	requests := make(chan os.Signal, 1)
+	signal.Notify(requests, stopRequest)
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-	_ = os.WriteFile("/proc/self/comm", []byte("leash"), 0)
+	_ = os.WriteFile("/proc/self/comm", []byte(Subcommand), 0)
+	return requests
 }
 
 func commandAttributes(ownGroup bool) *syscall.SysProcAttr {
@@ -48,9 +55,152 @@ func (g *guardian) signalGroup(sig syscall.Signal) {
 		return
 	}
 	for _, p := range readProcessTree().descendants(os.Getpid()) {
-		if p.group == g.group || p.pid == g.pid {
-			_ = syscall.Kill(p.pid, sig)
+		if p.group == g.group {
+			p.signal(sig)
 		}
+	}
+}
+
+// receipts holds the latest request to stop of each process that has received one.
+type receipts map[processID]receipt
+
+// add records a signal for the processes. One that ignores a signal other than SIGTERM has not been asked to stop.
+func (r receipts) add(sig syscall.Signal, processes ...process) {
+	for _, p := range processes {
+		if sig == syscall.SIGTERM || !p.ignores(sig) {
+			r[p.id()] = r[p.id()].with(sig)
+		}
+	}
+}
+
+func (r receipts) forgetBefore(t time.Time) {
+	maps.DeleteFunc(r, func(_ processID, old receipt) bool { return old.at.Before(t) })
+}
+
+// readProcesses returns the processes of the system, and forgets the receipts of those that have exited.
+func (g *guardian) readProcesses() processTree {
+	tree := readProcessTree()
+	running := map[processID]bool{}
+	for _, p := range tree.descendants(os.Getpid()) {
+		running[p.id()] = true
+	}
+	maps.DeleteFunc(g.received, func(id processID, _ receipt) bool { return !running[id] })
+	return tree
+}
+
+// mayBeShell reports whether a process is a shell or timeout(1), whose signals are meant for the commands that it runs.
+func mayBeShell(pid int) bool {
+	if p, ok := readProcess(pid); ok && p.timeoutMode() == timeoutOfGroup {
+		return true
+	}
+	return process{pid: pid}.isShell()
+}
+
+func (g *guardian) forwardToCommand(sig syscall.Signal) {
+	if p, ok := readProcess(g.pid); ok {
+		g.received.add(sig, p)
+	}
+	_ = syscall.Kill(g.pid, sig)
+}
+
+// job returns the processes that a signal for the command's process group is meant for. Without holt, a shell would have
+// made the command the leader of the job, so a group that the command has created belongs to it. So does that of
+// timeout(1) in a script, which would otherwise keep the lease after Ctrl-C. A nested holder serves its own processes.
+func (g *guardian) job(tree processTree) []process {
+	all := tree.ownDescendants(os.Getpid(), func(process) bool { return true })
+	groups := map[int]bool{g.group: true, g.pid: !g.exited}
+	for _, p := range all {
+		if p.pid == p.group && p.session == g.background.session && p.timeoutMode() != notTimeout {
+			groups[p.group] = true
+		}
+	}
+	return slices.DeleteFunc(all, func(p process) bool {
+		isCommand := !g.exited && p.pid == g.pid
+		_, isStopping := g.received[p.id()]
+		return p.isGuardian() || !groups[p.group] && !isCommand && !(g.exited && isStopping)
+	})
+}
+
+func (g *guardian) forwardToGroup(sig syscall.Signal) {
+	tree := g.readProcesses()
+	g.deliver(sig, tree, g.job(tree))
+}
+
+// recordGroupSignal records a signal for the supervised members of the holder's process group.
+func (g *guardian) recordGroupSignal(sig syscall.Signal) {
+	members := slices.DeleteFunc(g.job(g.readProcesses()), func(p process) bool { return p.group != g.group })
+	g.received.add(sig, members...)
+}
+
+// completeGroupSignal delivers a signal for the holder's process group to the part of the job that has left that group.
+func (g *guardian) completeGroupSignal(sig syscall.Signal) {
+	tree := g.readProcesses()
+	g.deliver(sig, tree, slices.DeleteFunc(g.job(tree), func(p process) bool { return p.group == g.group }))
+}
+
+// sendTerm implements sweep, and reports whether it has spared a process.
+func (g *guardian) sendTerm(urgent bool) (spared bool) {
+	if !g.hasProcesses() {
+		return false
+	}
+	tree := g.readProcesses()
+	var targets []process
+	for _, p := range tree.ownDescendants(os.Getpid(), func(p process) bool { return urgent || !g.isStopping(g.received[p.id()]) }) {
+		switch r := g.received[p.id()]; {
+		case !urgent && g.isStopping(r):
+			spared = true
+		case r.signal == syscall.SIGTERM:
+		case p.isGuardian():
+			g.received.add(syscall.SIGTERM, p)
+			p.signal(stopRequest)
+		default:
+			targets = append(targets, p)
+		}
+	}
+	g.deliver(syscall.SIGTERM, tree, targets)
+	for _, p := range tree.descendants(os.Getpid()) {
+		p.signal(syscall.SIGCONT) // A suspended process cannot act on the signal.
+	}
+	return spared
+}
+
+// deliver makes a signal reach each of the targets once, and records it.
+func (g *guardian) deliver(sig syscall.Signal, tree processTree, targets []process) {
+	g.received.add(sig, targets...)
+	recipients := map[int]bool{}
+	for _, p := range targets {
+		recipients[p.pid] = true
+	}
+	var suspended []process
+	for _, p := range targets {
+		// timeout(1) would pass the signal on to its child and then to its group, which includes that child again.
+		switch mode := p.timeoutMode(); {
+		case mode == notTimeout || len(tree[p.pid]) == 0 || !p.catches(sig):
+		case mode == timeoutOfGroup:
+			delete(recipients, p.pid)
+			suspended = append(suspended, tree.descendants(p.pid)...)
+		default:
+			for _, other := range targets {
+				if other.parent == p.pid || mode == timeoutWithKill && other.group == p.pid && other.pid != p.pid {
+					delete(recipients, other.pid)
+				}
+			}
+		}
+	}
+	// A signal for a whole group also reaches a child that is being forked. After the command has exited, the group's ID
+	// may be reused.
+	isLeftOut := func(p process) bool { return p.group == g.group && !recipients[p.pid] }
+	wholeGroup := !g.sharedGroup && !g.exited && !slices.ContainsFunc(tree.descendants(os.Getpid()), isLeftOut)
+	if wholeGroup {
+		_ = syscall.Kill(-g.group, sig)
+	}
+	for _, p := range targets {
+		if recipients[p.pid] && (!wholeGroup || p.group != g.group) {
+			p.signal(sig)
+		}
+	}
+	for _, p := range suspended {
+		p.signal(syscall.SIGCONT) // The terminal suspends a process that reads it from the group of timeout(1).
 	}
 }
 
@@ -68,7 +218,7 @@ func (g *guardian) signalAll(signals ...syscall.Signal) (reached, forbidden stri
 		}
 		for _, p := range all {
 			if !wholeGroup || p.group != g.group {
-				_ = syscall.Kill(p.pid, sig)
+				p.signal(sig)
 			}
 		}
 	}
@@ -153,8 +303,12 @@ func (g *guardian) notify(sig syscall.Signal, force bool) bool {
 		func(p process) bool { return force && !p.isShell() },
 	} {
 		targets := tree.outermost(os.Getpid(), match)
+		// The Go runtime catches every signal from the start, long before the program has decided to handle one.
+		if !force && slices.ContainsFunc(targets, func(p process) bool { return p.catches(stopRequest) }) {
+			return false
+		}
 		for _, p := range targets {
-			_ = syscall.Kill(p.pid, sig)
+			p.signal(sig)
 		}
 		if len(targets) > 0 {
 			return true
@@ -163,15 +317,24 @@ func (g *guardian) notify(sig syscall.Signal, force bool) bool {
 	return force
 }
 
-// killByEnvironment kills the processes that were started with the given NAME=value. It is the holder's last resort
-// after the guardian has been killed, when they are no longer its descendants.
-func killByEnvironment(variable string) {
+// killSurvivors is the holder's last resort after the guardian has been killed, when the command's processes are no longer
+// its descendants. It kills those that have the given ID in their environment, with their descendants. Unless group is
+// 0, it also kills that process group, which was certainly the command's until ownUntil.
+func killSurvivors(id string, group int, ownUntil time.Time) {
+	session, _ := unix.Getsid(0) // It cannot fail for the calling process.
+	// The system does not reuse the ID of a group for as long as one of its members is left.
+	isOldMember := func(p process) bool { return p.group == group && p.session == session && p.startedBy(ownUntil) }
+	if group > 0 && slices.ContainsFunc(listProcesses(), isOldMember) {
+		_ = syscall.Kill(-group, syscall.SIGKILL)
+	}
 	for range maxKillRounds {
 		found := false
-		for _, pid := range processIDs() {
-			env, _ := os.ReadFile(procFile(pid, "environ"))
-			if bytes.Contains(env, []byte(variable)) && syscall.Kill(pid, syscall.SIGKILL) == nil {
-				found = true
+		tree := readProcessTree()
+		for _, p := range slices.Concat(slices.Collect(maps.Values(tree))...) {
+			if env, _ := os.ReadFile(procFile(p.pid, "environ")); bytes.Contains(env, []byte(id)) {
+				for _, survivor := range append(tree.descendants(p.pid), p) {
+					found = survivor.signal(syscall.SIGKILL) || found
+				}
 			}
 		}
 		if !found {
@@ -179,130 +342,4 @@ func killByEnvironment(variable string) {
 		}
 		time.Sleep(pollInterval)
 	}
-}
-
-// process is an entry of /proc.
-type process struct {
-	pid, parent, group, session int
-	name                        string
-	exiting                     bool // whether it has exited, or is certain to do so without running any more of its code
-}
-
-// processTree maps a process ID to the children of that process.
-type processTree map[int][]process
-
-func procFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
-
-func processIDs() (pids []int) {
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
-// readProcess reads the entry of a process, and reports whether it exists.
-func readProcess(pid int) (process, bool) {
-	// The file begins with "pid (name)", and the name may contain any character. These are the positions of the fields
-	// after it; see proc_pid_stat(5).
-	const (
-		parentField  = 1
-		groupField   = 2
-		sessionField = 3
-		flagsField   = 6
-		pendingField = 28
-	)
-	const (
-		exitFlags = 0x4 | 0x400                // PF_EXITING and PF_SIGNALED
-		killMask  = 1 << (syscall.SIGKILL - 1) // The kernel turns a fatal signal into a pending SIGKILL.
-	)
-	stat, _ := os.ReadFile(procFile(pid, "stat"))
-	nameEnd := bytes.LastIndexByte(stat, ')')
-	fields := strings.Fields(string(stat[nameEnd+1:]))
-	if nameEnd < 0 || len(fields) <= pendingField {
-		return process{}, false
-	}
-	number := func(field int) int {
-		n, _ := strconv.ParseInt(fields[field], 10, 64)
-		return int(n)
-	}
-	return process{
-		pid:     pid,
-		parent:  number(parentField),
-		group:   number(groupField),
-		session: number(sessionField),
-		name:    string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd]),
-		exiting: fields[0] == "Z" || number(flagsField)&exitFlags != 0 || number(pendingField)&killMask != 0,
-	}, true
-}
-
-func readProcessTree() processTree {
-	tree := processTree{}
-	for _, pid := range processIDs() {
-		if p, ok := readProcess(pid); ok {
-			tree[p.parent] = append(tree[p.parent], p)
-		}
-	}
-	return tree
-}
-
-// descendants returns the descendants of a process, each parent before its children.
-func (t processTree) descendants(pid int) (all []process) {
-	for _, p := range t[pid] {
-		all = append(append(all, p), t.descendants(p.pid)...)
-	}
-	return all
-}
-
-// outermost returns the descendants of a process that match. It does not look below a match unless that is a shell,
-// which does not pass signals on to its children.
-func (t processTree) outermost(pid int, match func(process) bool) (found []process) {
-	for _, p := range t[pid] {
-		matches := match(p)
-		if matches {
-			found = append(found, p)
-		}
-		if !matches || p.isShell() {
-			found = append(found, t.outermost(p.pid, match)...)
-		}
-	}
-	return found
-}
-
-func mayBeShell(pid int) bool { return process{pid: pid}.isShell() }
-
-func (p process) isShell() bool {
-	program, _ := os.Readlink(procFile(p.pid, "exe"))
-	name := filepath.Base(strings.TrimSuffix(program, " (deleted)"))
-	if name == "busybox" { // one program for the shell and for everything else
-		cmdline, _ := os.ReadFile(procFile(p.pid, "cmdline"))
-		first, _, _ := strings.Cut(string(cmdline), "\x00")
-		name = filepath.Base(first)
-	}
-	name = strings.TrimRight(strings.TrimSuffix(name, "-static"), "-.0123456789") // as in ksh93 and zsh-5.9
-	shells := []string{"sh", "ash", "bash", "csh", "dash", "fish", "ksh", "mksh", "tcsh", "yash", "zsh"}
-	return slices.Contains(shells, name)
-}
-
-// discards reports whether a descriptor of the process is known to be closed or to refer to /dev/null.
-func (p process) discards(fd int) bool {
-	file, err := os.Readlink(procFile(p.pid, "fd/"+strconv.Itoa(fd)))
-	return file == os.DevNull || errors.Is(err, os.ErrNotExist)
-}
-
-// catches reports whether the process has installed a handler for sig.
-func (p process) catches(sig syscall.Signal) bool {
-	status, _ := os.ReadFile(procFile(p.pid, "status"))
-	_, rest, _ := strings.Cut(string(status), "\nSigCgt:")
-	var mask uint64
-	_, _ = fmt.Sscanf(strings.TrimSpace(rest), "%x", &mask)
-	return mask&(1<<(sig-1)) != 0
-}
-
-// catchesToExit reports whether the process is a shell that may catch sig only to clean up and exit. Shells do that for
-// SIGINT. If a script has an EXIT trap, bash does it for every fatal signal, even for one as obscure as SIGVTALRM.
-func (p process) catchesToExit(sig syscall.Signal) bool {
-	return p.isShell() && (sig == syscall.SIGINT || p.catches(syscall.SIGVTALRM))
 }

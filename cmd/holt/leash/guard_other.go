@@ -3,20 +3,49 @@
 package leash
 
 import (
+	"os"
 	"strconv"
 	"syscall"
+	"time"
 )
 
 // tracksDescendants reports whether the guardian can find descendants outside the command's process group.
 const tracksDescendants = false
 
-func becomeGuardian() {}
+func becomeGuardian() (stopRequests <-chan os.Signal) { return nil }
 
 func commandAttributes(bool) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 func (g *guardian) hasProcesses() bool { return syscall.Kill(-g.group, 0) == nil }
 
 func (g *guardian) signalGroup(sig syscall.Signal) { _ = syscall.Kill(-g.group, sig) }
+
+// receipts holds a single receipt, because every signal goes to the command's whole process group.
+type receipts struct{ group receipt }
+
+// forgetBefore does nothing, because no enclosing guardian can find this one.
+func (*receipts) forgetBefore(time.Time) {}
+
+func (g *guardian) forwardToGroup(sig syscall.Signal) {
+	g.received.group = g.received.group.with(sig)
+	g.signalGroup(sig)
+}
+
+func (g *guardian) forwardToCommand(sig syscall.Signal) { g.forwardToGroup(sig) }
+
+// The command never shares the holder's process group, so a signal for that group needs no special treatment.
+func (*guardian) recordGroupSignal(syscall.Signal)   {}
+func (*guardian) completeGroupSignal(syscall.Signal) {}
+
+// sendTerm sends SIGTERM to the command's process group unless it has received it. Only the system knows which members
+// ignore another signal, so it spares none.
+func (g *guardian) sendTerm(bool) (spared bool) {
+	if g.received.group.signal != syscall.SIGTERM {
+		g.forwardToGroup(syscall.SIGTERM)
+	}
+	g.signalGroup(syscall.SIGCONT)
+	return false
+}
 
 // signalAll sends each signal to the command's process group. It describes the processes that it may signal and those
 // that it may not, as far as that is possible without a list of the group's members.
@@ -48,4 +77,10 @@ func (g *guardian) notify(sig syscall.Signal, _ bool) bool {
 	return true
 }
 
-func killByEnvironment(string) {}
+// killSurvivors kills the command's process group after the guardian has been killed. The guardian exits as soon as that
+// group is empty, so its ID was still in use a moment ago.
+func killSurvivors(_ string, group int, _ time.Time) {
+	if group > 0 {
+		_ = syscall.Kill(-group, syscall.SIGKILL)
+	}
+}

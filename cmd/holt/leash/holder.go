@@ -4,6 +4,7 @@ package leash
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unicode"
 )
 
 const (
@@ -23,6 +25,8 @@ const (
 	reportInterval = 100 * time.Millisecond
 	// outputDelay bounds the wait for an output pipe to close after the guardian has exited.
 	outputDelay = 5 * time.Second
+	// maxEnclosingIDs is the number of enclosing commands whose IDs a command's environment keeps.
+	maxEnclosingIDs = 16
 )
 
 var errGuardianKilled = errors.New("the process that supervised the command was killed, so the command was killed too")
@@ -33,8 +37,10 @@ type Process struct {
 	command  Command
 	settings settings
 	guardian *exec.Cmd
-	control  *os.File // the pipe to the guardian; closing it stops the command
-	pid      int      // the command's process ID, or 0 before it has started
+	control  *os.File  // the pipe to the guardian; closing it stops the command
+	pid      int       // the command's process ID, or 0 before it has started
+	id       string    // appears in the environment of the command's processes, including those of a nested holder
+	exitedAt time.Time // when the guardian reported the command's exit, or zero
 	witness  witness
 	stopping atomic.Bool
 	// sentInterrupt records that the holder has sent SIGINT to the command, which is then no evidence of a Ctrl-C.
@@ -43,22 +49,23 @@ type Process struct {
 
 // Start starts a command and returns once it is running. The error is a *NotRun if the command could not be executed.
 func Start(c *Command) (*Process, error) {
-	p := &Process{outcome: newOutcome(), command: *c}
+	p := &Process{outcome: newOutcome(), command: *c, id: rand.Text()}
 	atTerminal := !c.OwnGroup && hasTerminal()
 	p.settings = settings{
 		grace:           c.Grace,
-		id:              rand.Text(),
+		id:              strings.Join(append(enclosingIDs(), p.id), "."),
 		sharedGroup:     atTerminal && tracksDescendants,
 		keepOrphans:     c.KeepOrphans,
 		jobControl:      atTerminal && !tracksDescendants,
 		awaitBackground: c.AwaitBackground,
 		displaced:       displacedDescriptors(),
 		service:         c.Service,
+		witnessed:       atTerminal && tracksDescendants,
 	}
 	if c.Left != nil {
 		p.settings.length = c.Length
 	}
-	if p.settings.sharedGroup && c.Signals != nil {
+	if p.settings.witnessed {
 		p.witness.start()
 	}
 	status, err := p.startGuardian()
@@ -78,10 +85,18 @@ func Start(c *Command) (*Process, error) {
 	return p, nil
 }
 
+// enclosingIDs returns the IDs of the supervised commands that this process is a part of.
+func enclosingIDs() []string {
+	ids := strings.FieldsFunc(os.Getenv(settingsVariable), func(r rune) bool { return r == '.' || unicode.IsSpace(r) })
+	return ids[max(len(ids)-maxEnclosingIDs, 0):]
+}
+
 // Stop sends SIGTERM to the command and its descendants, and SIGKILL after the grace period. It returns when all of
 // them have exited. It may be called more than once.
 func (p *Process) Stop() {
 	p.stopping.Store(true)
+	p.reportGroupSignals()
+	p.resumeGuardian()
 	_ = p.control.Close()
 	<-p.done
 }
@@ -107,6 +122,14 @@ func (p *Process) sendSignal(word string, sig syscall.Signal) {
 
 // send writes one message to the guardian. A guardian that has exited is detected by readStatus.
 func (p *Process) send(word string, n int64) { fmt.Fprintf(p.control, "%s %d\n", word, n) }
+
+// reportGroupSignals tells the guardian about the signals that this process group has received since the last call.
+func (p *Process) reportGroupSignals() {
+	p.witness.poll(func(sig syscall.Signal) { p.send("witnessed", int64(sig)) })
+}
+
+// resumeGuardian undoes a SIGSTOP, after which the guardian could not stop the command.
+func (p *Process) resumeGuardian() { _ = p.guardian.Process.Signal(syscall.SIGCONT) }
 
 // startGuardian starts the guardian and returns the pipe from which its messages are read.
 func (p *Process) startGuardian() (*os.File, error) {
@@ -162,6 +185,7 @@ func (p *Process) supervise(status *os.File, started chan struct{}) {
 	status.Close()
 	_ = p.control.Close()
 	senders.Wait()
+	p.witness.stop()
 	_ = p.guardian.Wait() // its messages say how the command exited
 	if s, ok := p.guardian.ProcessState.Sys().(syscall.WaitStatus); ok && p.pid == 0 && s.Signal() == syscall.SIGINT {
 		r, err = resultOf(s), nil // Ctrl-C arrived before the guardian had started the command
@@ -170,16 +194,18 @@ func (p *Process) supervise(status *os.File, started chan struct{}) {
 }
 
 func (p *Process) killSurvivors() {
-	if p.pid > 0 && !p.settings.sharedGroup {
-		_ = syscall.Kill(-p.pid, syscall.SIGKILL)
+	group := p.pid
+	if p.settings.sharedGroup {
+		group = 0
 	}
-	killByEnvironment(settingsVariable + "=" + p.settings.id)
+	killSurvivors(p.id, group, cmp.Or(p.exitedAt, time.Now()))
 }
 
 func (p *Process) reportLease(finished <-chan struct{}) {
 	ticker := time.NewTicker(reportInterval)
 	defer ticker.Stop()
 	for {
+		p.resumeGuardian()
 		p.send("left", p.command.Left().Milliseconds())
 		select {
 		case <-ticker.C:
@@ -189,9 +215,8 @@ func (p *Process) reportLease(finished <-chan struct{}) {
 	}
 }
 
-// forwardSignals forwards the signals that the command has not received directly. It stops the witness when it returns.
+// forwardSignals forwards the signals that the command has not received directly.
 func (p *Process) forwardSignals(started, finished <-chan struct{}) {
-	defer p.witness.stop()
 	select {
 	case <-started:
 	case <-finished:
@@ -201,12 +226,16 @@ func (p *Process) forwardSignals(started, finished <-chan struct{}) {
 	for early := len(p.command.Signals); ; early-- {
 		select {
 		case s := <-p.command.Signals:
-			switch sig, ok := s.(syscall.Signal); {
-			case !ok:
-			case !p.witness.groupWasSignalled() || early > 0:
-				p.sendSignal("signal", sig)
-			default:
-				p.send("signalled", int64(sig))
+			p.reportGroupSignals()
+			switch sig := s.(type) {
+			case Withheld:
+				p.witness.claim(syscall.Signal(sig))
+			case syscall.Signal:
+				if !p.witness.claim(sig) || early > 0 {
+					p.sendSignal("signal", sig)
+				} else {
+					p.send("signalled", int64(sig))
+				}
 			}
 		case <-finished:
 			return
@@ -245,6 +274,7 @@ func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEar
 		case "stopped":
 			stops <- syscall.Signal(n)
 		case "exited":
+			p.exitedAt = time.Now()
 			endJob()
 			sig, _ := strconv.Atoi(second)
 			r.Status, r.Signal = n, syscall.Signal(sig)
@@ -252,6 +282,8 @@ func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEar
 			for _, f := range p.command.OnRemaining {
 				f()
 			}
+			p.reportGroupSignals()
+			p.send("checked", 0)
 		case "orphans":
 			reportEarly(r, nil)
 		case "ended":

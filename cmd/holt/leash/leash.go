@@ -12,12 +12,18 @@
 // The holder then passes the terminal between the two groups. On Windows there is no guardian, and a job object
 // contains the descendants.
 //
+// A request to stop reaches each process at most once, because many programs take a second signal as an order to quit
+// without cleaning up. The guardian therefore remembers which processes have received one, and does not add a SIGTERM of
+// its own unless the lease is at risk.
+//
 // The two processes exchange lines over a pair of pipes. A holder may start the guardian of a newer release, so
 // messages may be added but must keep their meaning. The holder sends:
 //
 //	left MS      the lease lasts for at least MS more milliseconds
 //	signal N     forward signal N to the command
-//	signalled N  the command has received signal N directly, as a member of the holder's process group
+//	signalled N  in place of "signal N", if the signal was sent to the holder's whole process group
+//	witnessed N  the holder's process group has received signal N, even if the holder does not forward it
+//	checked 0    the reply to "remaining": every signal for the holder's process group has been reported
 //	notify N     send signal N to the processes that handle it
 //	detach 0     exit, and leave the orphans of a finished command running
 //
@@ -63,8 +69,9 @@ type Command struct {
 	// Grace is the time between SIGTERM and SIGKILL for a command without a lease.
 	Grace time.Duration
 
-	// Signals are forwarded to the command, except those that were sent to a process group that it shares. On Linux,
-	// SIGTERM and SIGHUP go to the command alone unless it is a shell. All others go to its process group.
+	// Signals are forwarded to the command, except to the processes that have received them as members of the holder's
+	// process group. On Linux, SIGTERM and SIGHUP go to the command alone unless it is a shell or timeout(1). All others
+	// go to its process group. A value of type Withheld is not forwarded.
 	Signals <-chan os.Signal
 	// OwnGroup gives the command its own process group even if there is a terminal.
 	OwnGroup bool
@@ -82,6 +89,15 @@ type Command struct {
 	// stopped. They must not block.
 	OnRemaining []func()
 }
+
+// Withheld is a signal that the holder has received and keeps from the command. Reporting it in Command.Signals ensures
+// that the next signal is not mistaken for this one.
+type Withheld syscall.Signal
+
+// Signal implements os.Signal.
+func (Withheld) Signal() {}
+
+func (w Withheld) String() string { return syscall.Signal(w).String() }
 
 // Result describes how a command exited.
 type Result struct {

@@ -106,6 +106,8 @@ func (j *job) withoutFirstSIGTERM(all <-chan os.Signal, done <-chan struct{}) <-
 				if (!first || s != syscall.SIGTERM) && len(forwarded) < cap(forwarded) {
 					j.signalled.Store(true)
 					forwarded <- s
+				} else if first {
+					forwarded <- leash.Withheld(syscall.SIGTERM)
 				}
 			case <-done:
 				return
