@@ -83,12 +83,16 @@ type runRecord struct {
 }
 
 // encode returns the data of the znode. Two calls on one host can start in the same millisecond, so the record of a new run
-// has the last digits of its zxid as nanoseconds. Otherwise one call could give back the other's turn.
+// also has the zxid that opened its session. Otherwise one call could give back the other's turn.
 func (r runRecord) encode() []byte {
+	stored := struct {
+		runRecord
+		Call uint64 `json:"call,omitempty"`
+	}{runRecord: r}
 	if r.ExitStatus == nil && !r.Restored {
-		r.Start = r.Start.Add(time.Duration(r.zxid % uint64(time.Millisecond)))
+		stored.Call = r.zxid
 	}
-	data, _ := json.Marshal(r) // these fields always encode
+	data, _ := json.Marshal(stored) // these fields always encode
 	return data
 }
 

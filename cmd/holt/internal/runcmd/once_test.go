@@ -52,6 +52,14 @@ func TestOnceGivesBackOnlyItsOwnTurn(t *testing.T) {
 	}
 }
 
+// Monitors parse the start of a running job, and many parsers accept no more than milliseconds.
+func TestRecordOfARunningJobHasItsStartInMilliseconds(t *testing.T) {
+	record := runRecord{Start: time.UnixMilli(1234).UTC(), zxid: 567891}
+	if got, want := string(record.encode()), `"start":"1970-01-01T00:00:01.234Z"`; !strings.Contains(got, want) {
+		t.Errorf("encode() = %s, want it to contain %s", got, want)
+	}
+}
+
 // A call belongs to the last scheduled time, or to the next one if it is only slightly early, also around changes of
 // daylight saving time. Invalid schedules are rejected.
 func TestScheduleAssignsEachCallToOneTime(t *testing.T) {
