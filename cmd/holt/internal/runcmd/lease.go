@@ -48,6 +48,7 @@ const runHelp = `
 CMD is run directly, without a shell. SIGTERM, SIGINT, SIGHUP and SIGQUIT are forwarded to it. It inherits the connection
 settings and HOLT_SESSION, so the holt commands that it runs can write only while the session is alive. Under a
 lock or a claim, HOLT_SYNC=required also makes their reads fail rather than return stale data.
+Under systemd, set KillMode=mixed, or CMD gets SIGTERM both from systemd and from holt.
 
 CMD and every process that it started exit before the session can expire, even if holt is suspended or killed. They are
 sent SIGTERM when a third of the session timeout is left, and SIGKILL when a tenth is left. holt cannot stop another

@@ -17,6 +17,9 @@ import (
 	"holt/raftfsm/background"
 )
 
+// checkExitWait is how long a health check that has been killed may take to exit before holt stops waiting for it.
+const checkExitWait = time.Second
+
 type Register struct {
 	cli.ClientFlags
 	cli.ACLFlags
@@ -39,8 +42,7 @@ is created again. A new instance replaces the ephemeral znode of an earlier one,
 Use --keep-running for service discovery, so that an outage of holt does not stop your servers. CMD is then started even
 if holt is unreachable, does not get HOLT_SESSION, and is never stopped because of the session.
 
-Use --drain so that clients stop choosing the server before it shuts down. A second SIGTERM ends the wait. Under systemd,
-set KillMode=mixed, or CMD gets SIGTERM at the same time as holt.
+Use --drain so that clients stop choosing the server before it shuts down. A second SIGTERM ends the wait.
 ` + runHelp
 }
 
@@ -144,9 +146,11 @@ func (cmd *Register) maintain(ctx context.Context, r *registration) (stop func()
 func (cmd *Register) checkHealth(ctx context.Context, r *registration) {
 	failures := 0
 	reported := false // whether the current series of failures has been reported
+	check := healthCheck{cmd: cmd, log: r.log}
+	defer check.awaitExit(context.WithoutCancel(ctx), checkExitWait)
 	for {
 		began := time.Now()
-		switch err := cmd.runCheck(ctx); {
+		switch err := check.run(ctx); {
 		case ctx.Err() != nil:
 			return
 		case err == nil:
@@ -173,7 +177,59 @@ func (cmd *Register) checkHealth(ctx context.Context, r *registration) {
 	}
 }
 
-// runCheck runs the health check once. A check that takes too long is killed with everything that it started.
+// healthCheck runs the command of --check. It is not safe for concurrent use.
+type healthCheck struct {
+	cmd    *Register
+	log    func(error)
+	exited chan struct{} // closed when no process of the latest run is left; nil before the first run
+	stuck  bool          // whether the latest run has been reported as impossible to stop
+}
+
+// run runs the check once. It fails at the timeout even if the check cannot be killed, or its start blocks, as when a disk
+// hangs. While a process of the previous run is left, it fails without starting another.
+func (h *healthCheck) run(ctx context.Context) error {
+	timeout := h.cmd.CheckEvery
+	if !h.awaitExit(ctx, max(timeout, checkExitWait)) {
+		if !h.stuck && ctx.Err() == nil {
+			h.stuck = true
+			h.log(errors.New("the check cannot be stopped, so no other is started until it has exited"))
+		}
+		return errors.New("an earlier check is still running")
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	verdict := make(chan error, 1)
+	exited := make(chan struct{})
+	h.exited, h.stuck = exited, false
+	go func() {
+		defer close(exited)
+		verdict <- h.cmd.runCheck(ctx)
+	}()
+	select {
+	case err := <-verdict:
+		if !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+	case <-ctx.Done():
+	}
+	return fmt.Errorf("it did not finish within %s", timeout)
+}
+
+// awaitExit waits for at most limit until no process of the latest run is left, and reports whether that is the case.
+func (h *healthCheck) awaitExit(ctx context.Context, limit time.Duration) bool {
+	if h.exited == nil {
+		return true
+	}
+	select {
+	case <-h.exited:
+		return true
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// runCheck runs the command of --check and waits for all of its processes. They are killed when ctx is done.
 func (cmd *Register) runCheck(ctx context.Context) error {
 	c, err := supervisedCommand(shellArgs(cmd.Check), childEnv(&cmd.ClientFlags))
 	if err != nil {
@@ -185,10 +241,5 @@ func (cmd *Register) runCheck(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmd.CheckEvery)
-	defer cancel()
-	if err = awaitSuccess(ctx, p); errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("it did not finish within %s", cmd.CheckEvery)
-	}
-	return err
+	return awaitSuccess(ctx, p)
 }
