@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -26,6 +27,8 @@ const (
 	// After a failure, --watch tries again even without a change. The delay doubles from the first value to the second.
 	firstRenderRetry = time.Second
 	maxRenderRetry   = 30 * time.Second
+	// reloadGrace is how long a reload may still take after holt has been asked to stop.
+	reloadGrace = 10 * time.Second
 )
 
 type Render struct {
@@ -64,17 +67,24 @@ base64Encode, base64Decode, base64URLEncode, base64URLDecode and sha256Hex. For 
 Before the text, replaceAll takes OLD NEW, regexReplaceAll takes REGEXP NEW, and indent takes the number of spaces.
 
 The output file keeps its last good contents if holt is unreachable, a required znode is missing or unreadable, or --check
-fails. With --watch, holt reports such a failure and keeps trying, and SIGHUP makes it read the template and render again.`
+fails. With --watch, holt reports such a failure and keeps trying, and SIGHUP makes it read the template and render again.
+After SIGTERM, a reload that is running or due gets 10 seconds to finish. If it does not succeed, holt fails.`
 }
 
 // PrintsExactly reports that the output is a file.
 func (*Render) PrintsExactly() bool { return true }
 
 // Run renders the template once or, with --watch, until it is interrupted.
-func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
+func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) (err error) {
+	reloading, endReloading := withReloadGrace(ctx)
+	defer endReloading()
 	hangups := make(chan os.Signal, 1)
 	if cmd.Watch {
-		defer propagateCtrlCInScript(ctx)
+		defer func() {
+			if err == nil { // An error must be printed first. AbortScript follows that.
+				propagateCtrlCInScript(ctx)
+			}
+		}()
 		takeOverHangups(hangups)
 		defer signal.Stop(hangups)
 	}
@@ -100,7 +110,11 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		return err
 	}
 	defer file.shell.close()
-	update := func() error { return cmd.update(ctx, con, c, tmpl, file) }
+	update := func() error {
+		err := cmd.update(ctx, con, c, tmpl, file)
+		// The file on disk needs its reload even if a later change could not be rendered.
+		return errors.Join(file.reloadIfDue(reloading), err)
+	}
 	if !cmd.Watch {
 		err := update()
 		if ctx.Err() == nil {
@@ -115,7 +129,41 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		}
 		return err
 	})
-	return nil
+	// The next process would find the file up to date, so this is the last chance for the reload.
+	return file.reloadIfDue(reloading)
+}
+
+// withReloadGrace returns a context for reloads, which outlasts ctx by reloadGrace. SIGINT or a second signal ends it at
+// once. Its cause is a message for the user.
+func withReloadGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	reloading, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, cli.StopSignals()...)
+	var running sync.WaitGroup
+	running.Go(func() {
+		stopping := ctx.Done()
+		var expired <-chan time.Time
+		for count := 0; reloading.Err() == nil; {
+			select {
+			case sig := <-signals:
+				count++
+				if count > 1 || sig == os.Interrupt {
+					cancel(fmt.Errorf("holt was interrupted: %w", context.Canceled))
+				}
+			case <-stopping:
+				stopping = nil
+				expired = time.After(reloadGrace)
+			case <-expired:
+				cancel(fmt.Errorf("the command did not finish within %v after holt was asked to stop", reloadGrace))
+			case <-reloading.Done():
+			}
+		}
+	})
+	return reloading, func() {
+		signal.Stop(signals)
+		cancel(nil)
+		running.Wait()
+	}
 }
 
 // takeOverHangups sends SIGHUP to the channel instead of letting it stop the subcommand. It still ends holt shell, whose
@@ -234,7 +282,7 @@ type renderReport struct {
 	Changed bool   `json:"changed"`
 }
 
-// update renders the template, replaces the file if the result differs, and runs any reload that is due.
+// update renders the template, and replaces the file if the result differs.
 func (cmd *Render) update(ctx context.Context, con *cli.Console, c *client.Client, tmpl *render.Template, file *renderedFile) error {
 	result, err := cmd.execute(ctx, con, c, tmpl)
 	if err != nil {
@@ -244,14 +292,13 @@ func (cmd *Render) update(ctx context.Context, con *cli.Console, c *client.Clien
 	if err != nil {
 		return err
 	}
-	var printing error
 	switch {
 	case cmd.JSON && (changed || !cmd.Watch):
-		printing = errors.Join(cli.WriteJSON(con.Out, renderReport{cmd.Output, result.Zxid, changed}), con.Flush())
+		return errors.Join(cli.WriteJSON(con.Out, renderReport{cmd.Output, result.Zxid, changed}), con.Flush())
 	case cmd.Watch && changed:
 		fmt.Fprintf(con.Err, "holt render: wrote %s at zxid %d\n", cli.OneLine(cmd.Output), result.Zxid)
 	}
-	return errors.Join(file.reloadIfDue(ctx), printing)
+	return nil
 }
 
 // keepUpdating alternates between update and wait until ctx is cancelled. It reports a failure once, not at every retry.

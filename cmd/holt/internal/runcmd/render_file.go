@@ -2,6 +2,7 @@ package runcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,7 @@ func (f *renderedFile) reloadIfDue(ctx context.Context) error {
 		return nil
 	}
 	if err := f.run(ctx, f.reload, f.path); err != nil {
-		return fmt.Errorf("%s was replaced, but --reload failed: %w", f.path, err)
+		return fmt.Errorf("%s was replaced, but --reload failed: %w", f.path, cmp.Or(context.Cause(ctx), err))
 	}
 	f.reloadDue = false
 	return nil
@@ -128,6 +129,9 @@ func (f *renderedFile) reloadIfDue(ctx context.Context) error {
 func (f *renderedFile) run(ctx context.Context, line, path string) error {
 	if line == "" {
 		return nil
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
