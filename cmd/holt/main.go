@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/runcmd"
 )
 
 // commands holds all the subcommands.
@@ -21,9 +22,13 @@ func main() {
 func run() int {
 	// serve and shell handle signals themselves. All other subcommands stop when ctx is cancelled.
 	ctx := context.Background()
-	if len(os.Args) < 2 || os.Args[1] != "serve" && os.Args[1] != "shell" {
+	var subcommand string
+	if len(os.Args) > 1 {
+		subcommand = os.Args[1]
+	}
+	if subcommand != "serve" && subcommand != "shell" {
 		var stop context.CancelFunc
-		ctx, stop = cli.NotifyContext(ctx, cli.StopSignals()...)
+		ctx, stop = cli.NotifyContext(ctx, runcmd.StopSignals(subcommand)...)
 		defer stop()
 	}
 	return execute(ctx, &commands{}, os.Args[1:], cli.OSConsole())

@@ -27,6 +27,15 @@ const interruptedStatus = 128 + int(syscall.SIGINT)
 // interruptWait bounds the wait of awaitInterrupt.
 const interruptWait = 500 * time.Millisecond
 
+// StopSignals returns the signals that cancel the context of the named subcommand. The subcommands that forward SIGQUIT to
+// their program also stop for it while they wait, so that they leave no lock queue entry or claim behind.
+func StopSignals(subcommand string) []os.Signal {
+	if slices.Contains([]string{"lock", "elect", "register", "once", "queue", "barrier"}, subcommand) {
+		return append(cli.StopSignals(), syscall.SIGQUIT)
+	}
+	return cli.StopSignals()
+}
+
 // supervising is embedded in every subcommand that can run a program.
 type supervising struct{}
 
