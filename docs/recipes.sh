@@ -230,8 +230,14 @@ put() {
 # claim meanwhile, and fails unless it has finished an item.
 take() {
 	holt_claim_item "$1" || return 1
-	holt_keep_claim >/dev/null 2>&1 &
-	renewer=$!
+	# The renewer must not be a child of this shell, because a "wait" in the command would include it.
+	renewer=$(
+		{
+			exec >/dev/null 2>&1
+			holt_keep_claim
+		} &
+		echo $!
+	)
 
 	failure=''
 	if field '.encoding == "utf8" and all(.data | explode[]; . != 0)' -e >/dev/null; then
@@ -288,10 +294,14 @@ holt_restore_claim() {
 	holt_fail 'take: the command was not started, because its claim was lost or about to expire'
 }
 
-# holt_keep_claim renews the claim until it is lost or the script has exited.
+# holt_keep_claim renews the claim until it is lost. It returns only when the script has exited, so
+# that its process ID cannot be reused before take kills it.
 holt_keep_claim() {
 	while sleep $((claim_seconds / 3)) && kill -0 $$; do
 		request "${H-}/claims$claim" -X PUT || break
+	done
+	while kill -0 $$; do
+		sleep 1
 	done
 }
 

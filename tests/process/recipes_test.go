@@ -545,6 +545,18 @@ func TestShellTakeRenewsALateClaimBeforeItRunsItsCommand(t *testing.T) {
 	}
 }
 
+// The process that renews the claim is not among the children for which the job waits.
+func TestShellTakeFinishesAJobThatCallsWait(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	s := newRecipeShell(t)
+	s.run(m.URL, `job() { echo "$1" & wait; }; put /jobs sweep && take /jobs job >done`)
+	if got := s.read("done"); got != "sweep\n" {
+		t.Errorf("the job printed %q, want sweep", got)
+	}
+}
+
 // The script replaces date, so that each response about a claim seems to take 40 s of the claim's 60 s.
 func TestShellTakeStartsNoCommandWithoutEnoughOfItsClaim(t *testing.T) {
 	tier.Integration(t)
