@@ -1,10 +1,12 @@
 package main
 
 import (
+	"log"
 	"os"
 	"strings"
 	"testing"
 
+	"holt/cmd/holt/processtest"
 	"holt/tests/needs"
 	"holt/tests/testutil"
 )
@@ -12,6 +14,12 @@ import (
 // TestMain runs the test binary as holt if its first argument is a subcommand. This lets the tests, and holt itself, start
 // holt as a separate process.
 func TestMain(m *testing.M) {
+	if len(os.Args) > 2 && os.Args[1] == processtest.CounterSubcommand {
+		if err := processtest.Counter(os.Args[2:]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(run())
 	}

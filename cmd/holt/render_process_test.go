@@ -3,11 +3,13 @@ package main
 import (
 	"net/http"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/processtest"
 	"holt/tests/needs"
 	"holt/tests/tier"
 )
@@ -89,4 +91,66 @@ func TestTheFirstSignalEndsASlowRender(t *testing.T) {
 	if status, _ := p.Exit(); status == cli.ExitDone || fileText(filepath.Join(e.dir, "out")) != "" {
 		t.Errorf("exit status %d after SIGTERM, want a failure and no output file", status)
 	}
+}
+
+// After SIGTERM, render finishes a reload that is running or due. If it cannot, it says so and fails, because the next
+// process would find the file up to date.
+func TestRenderFinishesItsReloadAfterSIGTERM(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	const reload = `echo reloading; ` + awaitRelease + `; echo reloaded`
+	release := func(e *scriptEnv, _ *processtest.Process) { e.write("released", "") }
+	for _, test := range []struct {
+		name, flags, reload string
+		afterwards          func(*scriptEnv, *processtest.Process)
+		status              int
+		want                string
+	}{
+		{"running", "--watch", reload, release, cli.ExitDone, "reloaded"},
+		{"running without --watch", "", reload, release, cli.ExitDone, "reloaded"},
+		{"due", "--watch", `[ -e failed ] && exec echo reloaded; : >failed; echo reloading; ` + awaitRelease + `; exit 3`, release, cli.ExitDone, "reloaded"},
+		{"failing", "--watch", "echo reloading; exit 3", nil, cli.ExitFailed, "--reload failed: exit status 3\n"},
+		{"hanging", "--watch", reload, nil, cli.ExitFailed, "did not finish within 10s"},
+		{
+			"a second signal", "--watch", reload, func(_ *scriptEnv, p *processtest.Process) { p.Signal(syscall.SIGTERM) },
+			cli.ExitFailed, "--reload failed: holt was interrupted",
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			if test.name == "hanging" {
+				tier.Long(t)
+			}
+			t.Parallel()
+			e := newScriptEnv(t, test.reload)
+			e.write("t", "text")
+			p := e.start("holt render t -o out --reload 'sh program' " + test.flags)
+			p.Await("reloading")
+			p.Signal(syscall.SIGTERM)
+			time.Sleep(repeatTime)
+			if test.afterwards != nil {
+				test.afterwards(e, p)
+			}
+			if status, _ := p.Exit(); status != test.status || !strings.Contains(p.Output(), test.want) {
+				t.Errorf("got status %d and %q, want %d and %q", status, p.Output(), test.status, test.want)
+			}
+			if _, out := e.run("holt render t -o out --reload 'echo reloaded'"); out != "" {
+				t.Errorf("a start without a change printed %q, want no reload", out)
+			}
+		})
+	}
+}
+
+// The file on disk gets its reload even while a later change is rejected.
+func TestRenderRetriesAReloadWhileALaterChangeFailsItsCheck(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	put(e.server, "/v", "good")
+	e.write("t", `{{get "/v"}}`)
+	p := e.start(`holt render t -o out --watch --debounce 0s --check 'grep -q good "$HOLT_FILE"' --reload 'cp out service/'`)
+	p.Await("--reload failed")
+	put(e.server, "/v", "bad")
+	p.Await("--check failed")
+	e.run("mkdir service")
+	awaitValue(t, "the service's copy", "good", func() string { return fileText(filepath.Join(e.dir, "service", "out")) })
 }
