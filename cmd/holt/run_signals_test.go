@@ -180,8 +180,13 @@ func TestEachProcessReceivesASignalOnce(t *testing.T) {
 }
 
 func testSignalCell(t *testing.T, event stopEvent, program countedProgram) {
-	if program.long || event.name == "the lock is lost" {
+	awaitsExpiry := event.name == "the lock is lost"
+	if program.long || awaitsExpiry {
 		tier.Long(t)
+	}
+	line := "holt lock /x -- " + program.line
+	if !awaitsExpiry { // No lease may run out on a busy machine.
+		line = strings.ReplaceAll(line, " -- ", " --session-timeout 10m -- ")
 	}
 	underHolt, withoutHolt := program.processes, program.processes
 	switch {
@@ -206,7 +211,7 @@ func testSignalCell(t *testing.T, event stopEvent, program countedProgram) {
 			}
 		}
 	}
-	check("under holt", "holt lock /x -- "+program.line, underHolt, false)
+	check("under holt", line, underHolt, false)
 	if event.kind != loss {
 		check("without holt", cmp.Or(program.plain, program.line), withoutHolt, program.repeats)
 	}
@@ -219,7 +224,9 @@ func countSignals(t *testing.T, event stopEvent, line string, processes, recipie
 	e := newCounterEnv(t)
 	cause := event.start(e, line)
 	e.awaitCounters(processes...)
-	time.Sleep(repeatTime) // holt forwards a signal that arrives while it is starting the program, wherever it came from.
+	if strings.HasPrefix(line, "holt ") {
+		time.Sleep(repeatTime) // holt forwards a signal that arrives while it is starting the program, wherever it came from.
+	}
 	began := time.Now()
 	cause()
 	for _, name := range recipients {
@@ -229,8 +236,8 @@ func countSignals(t *testing.T, event stopEvent, line string, processes, recipie
 	e.write("released", "")
 	received := map[string][]string{}
 	for _, name := range processes {
-		hasExited := func() bool { return strings.HasSuffix(fileText(filepath.Join(e.dir, name)), "exited\n") }
-		processtest.Eventually(t, name+" has exited", hasExited)
+		pid, _, _ := strings.Cut(fileText(filepath.Join(e.dir, name)), "\n")
+		awaitDeath(t, pid)
 		received[name] = e.signalsOf(name)
 		if event.signal != "SIGTERM" && time.Since(began) > cleanupTime { // On a busy machine, SIGTERM has become due.
 			received[name] = slices.DeleteFunc(received[name], func(sig string) bool { return sig == "SIGTERM" })
@@ -262,12 +269,13 @@ func TestWatchDoesNotRepeatASignalForItsJob(t *testing.T) {
 func TestASecondSignalArrives(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	const lock = "holt lock /x --session-timeout 10m -- "
-	for _, line := range []string{counter + "server", "sh program", "timeout 1h sh program", "sh -c '" + strings.Replace(lock, "/x", "/y", 1) + "sh program; exit'"} {
+	for _, line := range []string{
+		counter + "server", "sh program", "timeout 1h sh program", "sh -c 'holt lock /y --session-timeout 10m -- sh program; exit'",
+	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			e := newCounterEnv(t)
-			p := e.start(lock + line)
+			p := e.start("holt lock /x --session-timeout 10m -- " + line)
 			e.awaitCounters("server")
 			p.Signal(syscall.SIGTERM)
 			e.expectSignals("server", "SIGTERM")
@@ -282,16 +290,17 @@ func TestASignalForTheJobDoesNotHideTheNextOneForHolt(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for _, test := range []struct {
-		subcommand, first string
-		want              []string
+		subcommand, program, first string
+		want                       []string
 	}{
-		{"lock /x", "USR1", nil},
-		{"queue work /jobs", "TERM", []string{"SIGTERM"}},
+		{"lock /x", counter + "server", "USR1", nil},
+		{"queue work /jobs", counter + "server", "TERM", []string{"SIGTERM"}},
+		{"queue work /jobs --session-timeout 10m", "sh program", "TERM", []string{"SIGTERM"}},
 	} {
 		t.Run(test.subcommand, func(t *testing.T) {
 			t.Parallel()
 			e := newCounterEnv(t)
-			term := e.startOnTerminal("set -m; holt " + test.subcommand + " -- " + counter + "server & read line; kill -" +
+			term := e.startOnTerminal("set -m; holt " + test.subcommand + " -- " + test.program + " & read line; kill -" +
 				test.first + " %1; read line; kill $!; read line")
 			e.awaitCounters("server")
 			term.Type("\n")

@@ -56,6 +56,13 @@ func TestThePortableSupervisorPassesTheTerminalScenarios(t *testing.T) {
 			})
 		})
 	}
+	t.Run("a server behind a script gets one SIGTERM", func(t *testing.T) {
+		e := newCounterEnv(t)
+		p := e.start(dir + "/holt lock /x --session-timeout 10m -- sh program")
+		e.awaitCounters("server")
+		p.Signal(syscall.SIGTERM)
+		e.expectSignals("server", "SIGTERM")
+	})
 }
 
 // After its guardian has been killed, holt kills the program of a nested holt too, before it releases its lock.

@@ -21,8 +21,10 @@ import (
 )
 
 const (
-	// settingsVariable passes the settings to the guardian. In the command's environment it holds only the ID.
+	// settingsVariable passes the settings to the guardian. In the command's environment it holds only the IDs.
 	settingsVariable = "HOLT_LEASH"
+	// idSeparator joins the IDs of the enclosing commands and that of the command itself.
+	idSeparator = "."
 
 	// The command is sent SIGTERM when 1/termDivisor of the lease is left, and SIGKILL when 1/killDivisor is left.
 	termDivisor, killDivisor = 3, 10
@@ -43,8 +45,8 @@ const (
 	// relayTime is how long a program such as sudo gets to pass SIGTERM on to a process that the guardian may not signal.
 	// It must be less than minKillMargin.
 	relayTime = 100 * time.Millisecond
-	// echoTime is how far apart the two signals may arrive that an enclosing guardian sends to this one and to its holder.
-	echoTime = time.Second
+	// echoTime is how far apart the signals may take effect that an enclosing guardian sends to this one and to its holder.
+	echoTime = 5 * time.Second
 	// sweepInterval is how often the guardian checks whether a process that it has spared is due for SIGTERM.
 	sweepInterval = 250 * time.Millisecond
 	// warningWait is how long a guardian that has finished waits for a full standard error.
@@ -561,13 +563,19 @@ func (g *guardian) sweep(urgent bool) {
 func (g *guardian) terminate() {
 	g.terminatedAt = time.Now()
 	g.backgroundEnd = time.Time{}
-	g.termCovered = g.termCovered || !g.signalled
+	if !g.signalled && g.witnessedAt.IsZero() {
+		g.termCovered = true // An enclosing guardian may be stopping the holder for the same reason.
+	}
 	if !g.exited {
 		g.reportLost()
 	}
 	reached, forbidden := g.signalAll()
-	if g.isUrgent() {
-		g.received = receipts{} // A loss is a new reason to stop.
+	switch isNested := strings.Contains(g.id, idSeparator); {
+	case !g.isUrgent():
+	case isNested: // The same outage may have made an enclosing guardian send SIGTERM through the holder.
+		g.received.forgetBefore(time.Now().Add(-echoTime))
+	default: // A loss is a new reason to stop.
+		g.received = receipts{}
 	}
 	g.sweep(g.isUrgent())
 	if forbidden != "" {

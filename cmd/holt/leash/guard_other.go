@@ -23,8 +23,11 @@ func (g *guardian) signalGroup(sig syscall.Signal) { _ = syscall.Kill(-g.group, 
 // receipts holds a single receipt, because every signal goes to the command's whole process group.
 type receipts struct{ group receipt }
 
-// forgetBefore does nothing, because no enclosing guardian can find this one.
-func (*receipts) forgetBefore(time.Time) {}
+func (r *receipts) forgetBefore(t time.Time) {
+	if r.group.at.Before(t) {
+		r.group = receipt{}
+	}
+}
 
 func (g *guardian) forwardToGroup(sig syscall.Signal) {
 	g.received.group = g.received.group.with(sig)

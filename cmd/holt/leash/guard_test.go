@@ -86,6 +86,26 @@ func TestEndedBySignalAcceptsAnOldStopSignalForAService(t *testing.T) {
 	}
 }
 
+// An enclosing guardian's request stands in for one SIGTERM from the holder, in whichever order the two arrive. The
+// holder's next SIGTERM is the user's, and is delivered.
+func TestAnEnclosingStopCoversOneSIGTERMFromTheHolder(t *testing.T) {
+	for _, holderIsFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := guardian{terminatedAt: time.Now()} // It has sent its own SIGTERM, so it signals no process here.
+			if holderIsFirst {
+				g.acceptSignal(syscall.SIGTERM)
+			}
+			g.joinEnclosingStop()
+			if !holderIsFirst && g.acceptSignal(syscall.SIGTERM) {
+				t.Error("acceptSignal() = true for the SIGTERM that accompanies the request, want false")
+			}
+			if !g.acceptSignal(syscall.SIGTERM) {
+				t.Errorf("acceptSignal() = false for a second SIGTERM, want true; the holder was first: %t", holderIsFirst)
+			}
+		})
+	}
+}
+
 // holt passes settings as one string to the guardian, its supervising process, which may be of another release.
 // parseSettings accepts the shorter string of an older release and ignores unknown trailing fields, and String only
 // appends new fields.

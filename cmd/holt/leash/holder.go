@@ -17,7 +17,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unicode"
 )
 
 const (
@@ -53,7 +52,7 @@ func Start(c *Command) (*Process, error) {
 	atTerminal := !c.OwnGroup && hasTerminal()
 	p.settings = settings{
 		grace:           c.Grace,
-		id:              strings.Join(append(enclosingIDs(), p.id), "."),
+		id:              strings.Join(append(enclosingIDs(), p.id), idSeparator),
 		sharedGroup:     atTerminal && tracksDescendants,
 		keepOrphans:     c.KeepOrphans,
 		jobControl:      atTerminal && !tracksDescendants,
@@ -87,7 +86,7 @@ func Start(c *Command) (*Process, error) {
 
 // enclosingIDs returns the IDs of the supervised commands that this process is a part of.
 func enclosingIDs() []string {
-	ids := strings.FieldsFunc(os.Getenv(settingsVariable), func(r rune) bool { return r == '.' || unicode.IsSpace(r) })
+	ids := strings.Fields(strings.ReplaceAll(os.Getenv(settingsVariable), idSeparator, " "))
 	return ids[max(len(ids)-maxEnclosingIDs, 0):]
 }
 

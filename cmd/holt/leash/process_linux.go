@@ -132,9 +132,9 @@ var hidesProcesses = sync.OnceValue(func() bool {
 // addHiddenDescendants adds the hidden processes that a visible parent lists as its children. The hidden child of a hidden
 // process is found once the guardian has adopted it.
 func (t processTree) addHiddenDescendants(parent int) {
-	lists, _ := filepath.Glob(procFile(parent, "task/*/children"))
-	for _, list := range lists {
-		children, _ := os.ReadFile(list)
+	threads, _ := os.ReadDir(procFile(parent, "task"))
+	for _, thread := range threads {
+		children, _ := os.ReadFile(procFile(parent, "task/"+thread.Name()+"/children"))
 		for word := range strings.FieldsSeq(string(children)) {
 			pid, _ := strconv.Atoi(word)
 			if _, visible := readProcess(pid); visible || pid <= 0 {

@@ -14,8 +14,8 @@ import (
 // CounterSubcommand is the first argument for which TestMain calls Counter.
 const CounterSubcommand = "count-signals"
 
-// Counter is the main function of a process that records its signals and survives them. It appends "ready", the name of
-// each signal and "exited" as lines to the file whose name is the first argument. For further arguments, it starts a
+// Counter is the main function of a process that records its signals and survives them. It appends its process ID and then
+// the name of each signal as lines to the file whose name is the first argument. For further arguments, it starts a
 // worker that does the same. It exits once the file "released" exists, or its own file has been removed.
 func Counter(args []string) error {
 	signals := make(chan os.Signal, 16)
@@ -32,15 +32,14 @@ func Counter(args []string) error {
 		}
 		defer func() { _ = worker.Wait() }()
 	}
-	fmt.Fprintln(log, "ready")
+	fmt.Fprintln(log, os.Getpid())
 	for {
 		select {
 		case sig := <-signals:
 			fmt.Fprintln(log, unix.SignalName(sig.(syscall.Signal)))
 		case <-time.After(50 * time.Millisecond):
 			if len(signals) == 0 && (exists("released") || !exists(args[0])) {
-				_, err := fmt.Fprintln(log, "exited")
-				return err
+				return nil
 			}
 		}
 	}
