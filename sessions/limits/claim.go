@@ -17,6 +17,7 @@ type Claim struct {
 	held       [numPools]int64
 	pools      uint32 // has a bit for each pool of which the Claim may hold units
 	parseBytes int64  // the memory of its parse, which only EndParse returns
+	parks      int    // the number of its tickets that park it; see parked.go
 }
 
 const _ = uint(32 - numPools) // Claim.pools has a bit for every pool.
@@ -61,8 +62,9 @@ func (c *Claim) Close() {
 	}
 	for ; c.pools != 0; c.pools &= c.pools - 1 {
 		p := Pool(bits.TrailingZeros32(c.pools))
-		t.refund(p, cl, c.held[p])
-		c.held[p] = 0
+		n := c.held[p]
+		c.adjust(p, -n)
+		t.refund(p, cl, n)
 	}
 	cl.refs--
 }
@@ -88,8 +90,8 @@ func (c *Claim) tryAcquire(p Pool, n int64) bool {
 	switch {
 	case cl == nil:
 		return false
-	case t.pools[p].queue.tickets > 0:
-		if !t.isLight(p, cl, n) {
+	case t.pools[p].queue.tickets > 0 || p == Bytes && t.parked.responses.tickets > 0:
+		if !t.isLight(t.pools[p].used, p, cl, n) {
 			return false
 		}
 	case !t.fits(p, cl, n):
@@ -111,8 +113,16 @@ func (c *Claim) Force(p Pool, n int64) {
 func (c *Claim) take(p Pool, n int64) {
 	if cl := c.client.Load(); cl != nil {
 		c.table.charge(p, cl, n)
-		c.held[p] += n
+		c.adjust(p, n)
 		c.pools |= 1 << p
+	}
+}
+
+// adjust adds n, which may be negative, to the units that the Claim holds. table.mu must be held.
+func (c *Claim) adjust(p Pool, n int64) {
+	c.held[p] += n
+	if p == Bytes {
+		c.countParked(n)
 	}
 }
 
@@ -125,7 +135,7 @@ func (c *Claim) Release(p Pool, n int64) {
 
 func (c *Claim) release(p Pool, n int64) {
 	if n = min(n, c.held[p]); n > 0 {
-		c.held[p] -= n
+		c.adjust(p, -n)
 		c.table.refund(p, c.client.Load(), n)
 	}
 }

@@ -35,8 +35,9 @@ const (
 // shows who the client is and whether the request belongs in a reserved lane. When probation is full, its oldest idle
 // connection is closed.
 type probation struct {
-	limit int
-	conns list.List // of *Conn, oldest first
+	limit   int
+	conns   list.List // of *Conn, oldest first
+	resumed int       // how many of them stay, because they carry a resumed session
 }
 
 // Conn is a client's connection that counts against the pool Connections until it is closed. The methods that are not
@@ -52,7 +53,9 @@ type Conn struct {
 	written   atomic.Int64           // bytes
 	client    atomic.Pointer[client] // nil on probation and after Close; changed only under table.mu
 
-	place *list.Element // in client.conns or in probation.conns, or nil after Close; guarded by table.mu
+	// Guarded by table.mu.
+	place   *list.Element // in client.conns or in probation.conns, or nil after Close
+	resumed bool          // whether it counts in probation.resumed
 }
 
 // Listen wraps a listener, so that its connections are of the type *Conn and never exceed Config.MaxConnections. When
@@ -156,6 +159,10 @@ func (c *Conn) detach() {
 		c.table.probation.conns.Remove(c.place)
 	}
 	c.place = nil
+	if c.resumed {
+		c.resumed = false
+		c.table.probation.resumed--
+	}
 }
 
 // ConnOf returns the Conn below any wrappers that have a NetConn method, as tls.Conn does, or nil if there is none.
@@ -204,6 +211,34 @@ func (c *Conn) Assign(claim *Claim) error {
 		return nil
 	}
 	return claim.Reject(Connections)
+}
+
+// AssignResumed is like Assign, for a connection that takes over a session and then stays open. Its client is served even if
+// it has used up its share, because it would otherwise lose the session. Such connections may take half of the headroom, and
+// then three quarters of the places on probation. The rest is left to light clients, and to the requests in reserved lanes.
+func (c *Conn) AssignResumed(claim *Claim) error {
+	if c == nil || c.keepResumed(claim.client.Load()) {
+		return nil
+	}
+	return claim.Reject(Connections)
+}
+
+func (c *Conn) keepResumed(cl *client) bool {
+	t := c.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch pl := &t.pools[Connections]; {
+	case cl == nil || c.place == nil || !c.OnProbation():
+	case pl.used < pl.limit+pl.headroom/2 || t.fits(Connections, cl, 1):
+		c.detach()
+		c.attach(cl)
+	case t.probation.resumed < t.probation.limit*3/4:
+		c.resumed = true
+		t.probation.resumed++
+	default:
+		return false
+	}
+	return true
 }
 
 // TryAssign is like Assign, but a failure does not count as a rejection. It is for requests in a reserved lane, which

@@ -147,6 +147,7 @@ type Table struct {
 	addresses map[netip.Addr]*client
 	sweepAt   int // the number of clients at which the idle ones are next forgotten
 	probation probation
+	parked    parking
 	warnings  warningBudget
 
 	smallParses, largeParses parseBudget

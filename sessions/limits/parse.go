@@ -33,7 +33,7 @@ func (t *Table) budgetFor(parseBytes int64) *parseBudget {
 // BeginParse waits for a unit of Compute for work that needs the given memory while it runs. The caller must not block
 // before it calls EndParse. A Claim can have only one parse at a time.
 func (c *Claim) BeginParse(bytes int64) {
-	if ticket, _ := c.enqueue(demand{Compute, 1, max(bytes, minParseBytes)}, false); ticket != nil {
+	if ticket, _ := c.enqueue(demand{pool: Compute, units: 1, parseBytes: max(bytes, minParseBytes)}, false); ticket != nil {
 		<-ticket.granted
 	}
 }
@@ -41,7 +41,7 @@ func (c *Claim) BeginParse(bytes int64) {
 // WaitToParse is like BeginParse, but gives up as Wait does. A small parse is not rejected for lack of memory, because it
 // waits only for other small ones.
 func (c *Claim) WaitToParse(ctx context.Context, bytes int64) error {
-	return c.wait(ctx, demand{Compute, 1, max(bytes, minParseBytes)})
+	return c.wait(ctx, demand{pool: Compute, units: 1, parseBytes: max(bytes, minParseBytes)})
 }
 
 // EndParse returns the unit and the memory of a parse.

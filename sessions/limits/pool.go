@@ -89,16 +89,19 @@ type pool struct {
 
 // fits reports whether c may take n more units of p. A request for more than the limit fits into an empty pool, because
 // it could never be served otherwise. t.mu must be held.
-func (t *Table) fits(p Pool, c *client, n int64) bool {
-	pl := &t.pools[p]
-	return pl.used+n <= pl.limit || pl.used == 0 || t.isLight(p, c, n)
+func (t *Table) fits(p Pool, c *client, n int64) bool { return t.fitsBeside(t.pools[p].used, p, c, n) }
+
+// fitsBeside is like fits, but takes only the given number of units to be in use.
+func (t *Table) fitsBeside(used int64, p Pool, c *client, n int64) bool {
+	return used+n <= t.pools[p].limit || used == 0 || t.isLight(used, p, c, n)
 }
 
-// isLight reports whether c may take n more units of p ahead of heavier clients. t.mu must be held.
-func (t *Table) isLight(p Pool, c *client, n int64) bool {
+// isLight reports whether c may take n more units of p ahead of heavier clients, if the given number is in use. t.mu must be
+// held.
+func (t *Table) isLight(used int64, p Pool, c *client, n int64) bool {
 	pl := &t.pools[p]
 	heaviest := t.heaviest(p)
-	return heaviest != nil && pl.admitsToHeadroom(pl.used-pl.excess, heaviest.held[p], c.held[p], n)
+	return heaviest != nil && pl.admitsToHeadroom(used-pl.excess, heaviest.held[p], c.held[p], n)
 }
 
 // heaviest returns a client that holds at least three quarters as much of p as any other, or nil if none holds any. The

@@ -42,6 +42,7 @@ type demand struct {
 	pool       Pool
 	units      int64
 	parseBytes int64 // the memory that comes with a unit of Compute, or 0; see BeginParse
+	parks      bool  // whether the Claim is parked while it waits; see parked.go
 }
 
 // Ticket is a place in the queue of a pool.
@@ -85,7 +86,11 @@ func (c *Claim) wait(ctx context.Context, d demand) error {
 
 // Block is like Wait, but waits until ctx ends. It is for work that is slowed down instead of being rejected.
 func (c *Claim) Block(ctx context.Context, p Pool, n int64) error {
-	if ticket := c.Enqueue(p, n); ticket != nil {
+	return c.block(ctx, demand{pool: p, units: n})
+}
+
+func (c *Claim) block(ctx context.Context, d demand) error {
+	if ticket, _ := c.enqueue(d, false); ticket != nil {
 		return ticket.await(ctx)
 	}
 	return nil
@@ -111,15 +116,22 @@ func (c *Claim) enqueue(d demand, mayShed bool) (ticket *Ticket, shed bool) {
 		return nil, false
 	}
 	pl := &t.pools[d.pool]
+	queue := &pl.queue
+	if d.parks && d.pool == Bytes {
+		queue = &t.parked.responses
+	}
 	now := time.Now()
-	if own := pl.queue.byClient[cl]; mayShed && own != nil {
+	if own := queue.byClient[cl]; mayShed && own != nil {
 		if now.Sub(own.oldest().since) >= staleQueue || d.pool == Bytes && own.units+d.units > maxQueuedBytes*pl.limit {
 			return nil, true
 		}
 	}
 	ticket = &Ticket{demand: d, claim: c, since: now, granted: make(chan struct{})}
-	pl.queue.add(cl, ticket)
+	queue.add(cl, ticket)
 	t.dispatch(d.pool)
+	if d.parks && d.pool != Bytes {
+		t.dispatch(Bytes)
+	}
 	return ticket, false
 }
 
@@ -161,6 +173,11 @@ func (t *Table) dispatch(p Pool) {
 		t.resumeParses(&t.largeParses)
 		t.resumeParses(&t.smallParses)
 	}
+	if p == Bytes {
+		if t.dispatchResponses(); t.parked.responses.tickets > 0 {
+			return
+		}
+	}
 	for q := &t.pools[p].queue; q.tickets > 0; {
 		next := q.lightest(p)
 		ticket := next.oldest()
@@ -187,8 +204,11 @@ func (k *Ticket) grant() {
 // waiting returns the number of tickets for a pool. t.mu must be held.
 func (t *Table) waiting(p Pool) int {
 	tickets := t.pools[p].queue.tickets
-	if p == Compute {
+	switch p {
+	case Compute:
 		tickets += t.smallParses.aside.tickets + t.largeParses.aside.tickets
+	case Bytes:
+		tickets += t.parked.responses.tickets
 	}
 	return tickets
 }
@@ -219,6 +239,9 @@ func (q *fairQueue) add(c *client, k *Ticket) {
 	k.queue, k.place = own, own.tickets.PushBack(k)
 	own.units += k.units
 	q.tickets++
+	if k.parks {
+		k.claim.park(1)
+	}
 }
 
 func (q *fairQueue) remove(k *Ticket) {
@@ -227,6 +250,9 @@ func (q *fairQueue) remove(k *Ticket) {
 	k.queue, k.place = nil, nil
 	own.units -= k.units
 	q.tickets--
+	if k.parks {
+		k.claim.park(-1)
+	}
 	if own.tickets.Len() == 0 {
 		q.turns.Remove(own.turn)
 		delete(q.byClient, own.client)

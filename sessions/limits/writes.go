@@ -21,10 +21,11 @@ const (
 
 // Write is the admission of a write to the backlog.
 type Write struct {
-	claim *Claim
-	pool  Pool
-	work  int64
-	begun time.Time // zero if the backlog was so short that the latency of this write says nothing about it
+	claim  *Claim
+	pool   Pool
+	work   int64
+	waited bool
+	begun  time.Time // zero if the backlog was so short that the latency of this write says nothing about it
 }
 
 // BeginWrite admits a write that costs the given work, in the unit of MaxWriteWork. It waits like Block if patient is
@@ -48,8 +49,12 @@ func (c *Claim) BeginWrite(ctx context.Context, work int64, patient bool) (w Wri
 		err = c.Wait(ctx, w.pool, work)
 	}
 	w.begun = time.Now()
+	w.waited = !admitted
 	return w, err
 }
+
+// Waited reports whether the write had to wait for its admission.
+func (w *Write) Waited() bool { return w.waited }
 
 // Finish removes the write from the backlog, and adapts the limit to its latency.
 func (w *Write) Finish() {
