@@ -33,6 +33,13 @@ func ControlOf(c net.Conn) Control {
 	return noControl{}
 }
 
+// HasInput reports whether the kernel holds unread input of the connection that c controls. It returns false if that is
+// unknown. A simulated connection may provide a method HasInput.
+func HasInput(c Control) bool {
+	input, ok := c.(interface{ HasInput() bool })
+	return ok && input.HasInput()
+}
+
 type tcpControl struct {
 	conn *net.TCPConn
 	raw  syscall.RawConn
@@ -43,6 +50,11 @@ type tcpControl struct {
 func (c *tcpControl) Unacknowledged() (n int) {
 	_ = c.raw.Control(func(fd uintptr) { n = unacknowledged(int(fd)) })
 	return n
+}
+
+func (c *tcpControl) HasInput() (has bool) {
+	_ = c.raw.Control(func(fd uintptr) { has = unread(int(fd)) > 0 })
+	return has
 }
 
 func (c *tcpControl) PeerClosed() (closed bool) {

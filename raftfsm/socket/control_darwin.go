@@ -10,6 +10,11 @@ func unacknowledged(fd int) int {
 	return n
 }
 
+func unread(fd int) int {
+	n, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NREAD)
+	return n
+}
+
 func peerClosed(fd int) bool {
 	info, err := unix.GetsockoptTCPConnectionInfo(fd, unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO)
 	return err == nil && info.State != tcpEstablished

@@ -1,9 +1,20 @@
 package socket
 
-import "golang.org/x/sys/unix"
+import (
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
 
 func unacknowledged(fd int) int {
 	n, _ := unix.IoctlGetUint32(fd, unix.SIOCOUTQ)
+	return int(n)
+}
+
+// unread is called for each burst of requests, so it does not announce its system call to the scheduler.
+func unread(fd int) int {
+	var n int32
+	_, _, _ = unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCINQ, uintptr(unsafe.Pointer(&n)))
 	return int(n)
 }
 

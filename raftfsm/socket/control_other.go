@@ -5,3 +5,5 @@ package socket
 func unacknowledged(int) int { return 0 }
 
 func peerClosed(int) bool { return false }
+
+func unread(int) int { return 0 }

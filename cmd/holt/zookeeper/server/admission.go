@@ -36,14 +36,22 @@ func (c *conn) chargeClient() {
 }
 
 // acquire takes n units of a pool. It waits for at most the session timeout, after which the client has given up.
-func (c *conn) acquire(pool limits.Pool, n int64) error {
+func (c *conn) acquire(pool limits.Pool, n int64) error { return c.acquireWith(c.claim.Block, pool, n) }
+
+// acquireParked is acquire for an executor that has no unsent output, and waits for a pool whose holders may need memory for
+// their responses. The connection's queued requests must not keep that memory from them.
+func (c *conn) acquireParked(pool limits.Pool, n int64) error {
+	return c.acquireWith(c.claim.BlockParked, pool, n)
+}
+
+func (c *conn) acquireWith(block func(context.Context, limits.Pool, int64) error, pool limits.Pool, n int64) error {
 	if c.claim.TryAcquire(pool, n) {
 		return nil
 	}
 	c.yieldReading()
 	ctx, cancel := context.WithTimeout(c.ctx, c.timeout)
 	defer cancel()
-	return c.claim.Block(ctx, pool, n)
+	return block(ctx, pool, n)
 }
 
 // needsAdmission reports whether frames contain a request that counts against limits.Requests.
@@ -67,7 +75,7 @@ func (x *executor) reserveOutput(size int) error {
 			return err
 		}
 		defer x.holdView().Release()
-		return x.c.acquire(limits.Bytes, int64(n))
+		return x.c.acquireParked(limits.Bytes, int64(n))
 	})
 }
 

@@ -125,7 +125,7 @@ func (c *conn) executeQueued() {
 		c.mu.Unlock()
 		if !needsAdmission(frames) {
 			c.execute(frames, since)
-		} else if err := c.acquire(limits.Requests, 1); err != nil {
+		} else if err := c.acquireParked(limits.Requests, 1); err != nil {
 			c.fail(err)
 		} else {
 			c.execute(frames, since)

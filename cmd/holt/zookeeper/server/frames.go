@@ -46,9 +46,11 @@ func (e badFrameError) Error() string {
 		e.length, headerBytes, e.limit)
 }
 
-// frameReader splits the input of a connection into frames.
+// frameReader splits the input of a connection into frames. It waits for the start of a frame only with its idle buffer, so
+// an idle connection holds nothing of limits.Bytes.
 type frameReader struct {
 	src       io.Reader
+	hasInput  func() bool                    // reports whether a read of src would return at once; false if that is unknown
 	dataBytes int                            // the limit on the data of a znode; see frameLimit
 	claim     *limits.Claim                  // is charged for any buffer other than idle
 	acquire   func(limits.Pool, int64) error // waits for units of claim
@@ -65,15 +67,16 @@ func (r *frameReader) next() ([]byte, error) {
 	for {
 		unread := r.buf[r.start:r.end]
 		complete, partial, err := scanFrames(unread, frameLimit(r.dataBytes))
-		if complete > 0 {
+		switch {
+		case complete == 0 && err != nil:
+			return nil, err
+		case complete == 0:
+			if err := r.makeRoom(partial); err != nil {
+				return nil, err
+			}
+		case complete == len(unread) || !r.growForBurst():
 			r.start += complete
 			return unread[:complete], nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if err := r.makeRoom(partial); err != nil {
-			return nil, err
 		}
 		r.lastRead, err = r.src.Read(r.buf[r.end:])
 		r.end += r.lastRead
@@ -99,14 +102,28 @@ func scanFrames(b []byte, limit int) (complete, partial int, err error) {
 	return complete, 0, nil
 }
 
+// growForBurst replaces a full idle buffer if more input has already arrived, and reports whether it did. The requests of a
+// burst are then executed together, so that its writes share a log entry.
+func (r *frameReader) growForBurst() bool {
+	if r.start > 0 || r.end != idleBufferBytes || len(r.buf) != idleBufferBytes || !r.hasInput() {
+		return false
+	}
+	if !r.claim.TryAcquire(limits.Bytes, busyBufferBytes) {
+		return false
+	}
+	r.buf = busyBuffers.Get().(*[busyBufferBytes]byte)[:]
+	copy(r.buf, r.idle[:])
+	return true
+}
+
 // makeRoom moves the unread bytes, which belong to a frame of the given size, to the start of a buffer that suits that
 // frame and the recent input. It waits for memory only if the frame does not fit into the idle buffer.
 func (r *frameReader) makeRoom(frame int) error {
+	old, unread := r.buf, r.buf[r.start:r.end]
 	size := idleBufferBytes
-	if frame > idleBufferBytes || r.lastRead >= idleBufferBytes {
+	if frame > idleBufferBytes || r.lastRead >= idleBufferBytes && (len(unread) > 0 || r.hasInput()) {
 		size = max(frame, busyBufferBytes)
 	}
-	old, unread := r.buf, r.buf[r.start:r.end]
 	if size != len(old) {
 		if len(old) > idleBufferBytes {
 			r.claim.Release(limits.Bytes, int64(len(old)))

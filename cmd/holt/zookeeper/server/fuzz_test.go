@@ -59,6 +59,7 @@ func FuzzDecoder(f *testing.F) {
 		var claim limits.Claim
 		must(limits.New(limits.Config{})).Open(&claim, limits.ClientID{}, time.Now())
 		r := frameReader{src: chunkReader{bytes.NewReader(input), int(chunk) + 1}, claim: &claim, acquire: claim.Acquire}
+		r.hasInput = func() bool { return chunk%2 == 1 }
 		var groups [][]byte
 		for frames, err := r.next(); err == nil; frames, err = r.next() {
 			if len(frames) <= busyBufferBytes { // A larger frame must stay intact without a copy.

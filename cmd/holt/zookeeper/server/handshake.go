@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/socket"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/service"
@@ -105,15 +106,16 @@ func (c *conn) connect(r *connectRequest) error {
 	if c.server.turnsClientsAway() {
 		return errSick
 	}
-	// A client that already has a session is served even if its address has used up its share of the connections.
 	counted := limits.ConnOf(c.socket)
 	if !counted.Busy() {
 		return errClosed
 	}
-	if r.session == 0 {
-		if err := counted.Assign(&c.claim); err != nil {
-			return err
-		}
+	assign := counted.Assign
+	if r.session != 0 {
+		assign = counted.AssignResumed
+	}
+	if err := assign(&c.claim); err != nil {
+		return err
 	}
 	if err := c.awaitLastZxid(r.lastZxid); err != nil {
 		return err
@@ -142,6 +144,7 @@ func (c *conn) connect(r *connectRequest) error {
 	c.lastZxid.Store(int64(session.Used))
 	c.lastHeard.Store(int64(c.server.now()))
 	c.in.src, c.in.claim, c.in.acquire = c.stream, &c.claim, c.acquireForInput
+	c.in.hasInput = func() bool { return socket.HasInput(c.out.control) }
 	c.out.control.ResetOnClose(true)
 	if err := c.awaitLease(true); err != nil {
 		return err

@@ -16,6 +16,9 @@ const (
 	// MaxBacklogBytes limits the further requests that are read while the output is blocked, in order to reach the pings
 	// behind them. They must also fit into limits.Bytes.
 	MaxBacklogBytes = 16 << 20
+	// minPooledQueueBytes is the size from which queued requests get a pooled buffer. They are charged only for their length,
+	// so thousands of connections with one small write each must not hold such buffers during an election.
+	minPooledQueueBytes = busyBufferBytes / 4
 	// maxInlineBytes limits the requests that the reading goroutine executes by itself.
 	maxInlineBytes = 4 << 10
 	// maxQueuedPings limits the pings that wait to be answered out of turn. Further ones keep their place in the queue.
@@ -185,7 +188,7 @@ func (c *conn) enqueue(frames []byte, now time.Duration) bool {
 	}
 	if c.queue.frames == nil {
 		c.queue.arrived = now
-		if len(frames) > idleBufferBytes && len(frames) <= busyBufferBytes {
+		if len(frames) >= minPooledQueueBytes && len(frames) <= busyBufferBytes {
 			c.queue.frames = busyBuffers.Get().(*[busyBufferBytes]byte)[:0]
 		}
 	}

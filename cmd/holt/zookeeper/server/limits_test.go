@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -185,5 +186,36 @@ func TestAFullDiskRejectsOnlyTheWritesThatGrow(t *testing.T) {
 			c.wantResponse(result)
 		}
 		mustHandshake(t, cluster.dial(0), c).expect(codeNoNode, get("/old"))
+	})
+}
+
+// The clients of a lost member arrive at one whose connections are used up. It takes at least as many of them as it has places on
+// probation, but still accepts the connection of a probe from the same address, and a light client.
+func TestResumedSessionsLeaveRoomForProbes(t *testing.T) {
+	const maxConnections, onProbation = 192, 12
+	small := threeMembers
+	small.service = func(c *service.Config) { c.Limits.MaxConnections = maxConnections }
+	withCluster(t, small, func(t *testing.T, cluster *testCluster) {
+		var moving []*client
+		for range 3 * onProbation {
+			moving = append(moving, cluster.connect(1))
+		}
+		for range cluster.members[0].service.Limits().Limit(limits.Connections) {
+			cluster.connect(0)
+		}
+		resumed := 0
+		for _, c := range moving {
+			if handshake(t, cluster.dial(0), c) != nil {
+				resumed++
+			}
+		}
+		if resumed < onProbation {
+			t.Errorf("%d sessions were resumed beyond the limit, want at least %d", resumed, onProbation)
+		}
+		probe := cluster.dial(0)
+		probe.Write([]byte("ruok"))
+		response, _ := io.ReadAll(probe)
+		want(t, "the response to ruok", string(response), "imok")
+		cluster.connectOver(cluster.dialFrom("192.0.2.2", 0)).ok(get("/"))
 	})
 }

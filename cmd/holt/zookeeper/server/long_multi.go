@@ -20,7 +20,7 @@ func (x *executor) handleLong(r *request, handle func(*request) error) error {
 		return err
 	}
 	units := int64(len(r.items) + r.rest.Left()/minItemBytes)
-	if err := x.c.acquire(limits.MultiOps, units); err != nil {
+	if err := x.c.acquireParked(limits.MultiOps, units); err != nil {
 		return err
 	}
 	defer x.c.claim.Release(limits.MultiOps, units)
