@@ -27,12 +27,15 @@ const (
 	longestFault = 6 * time.Second
 	// longestAbsence limits how long a member stays away. It exceeds the length of most runs.
 	longestAbsence = time.Minute
+	// recentStateLimit is the age of an acknowledged write from which a member with a recent state must have it.
+	recentStateLimit = 5 * time.Second
 	// mixedRepairLimit is how long the members may take to commit a write once nothing keeps them from it.
 	mixedRepairLimit = time.Minute
 )
 
 // Faults overlap with writes, snapshots, changes of membership and sessions, while the cluster checks the rules of Raft and of
-// the lease. At the end, a random bare majority of the voters must elect a leader and commit, and no acknowledged write is lost.
+// the lease, and no linearizable read may miss an acknowledged write. At the end, a random bare majority of the voters must elect a
+// leader and commit, and no acknowledged write is lost.
 //
 // Each seed chooses which kinds of fault it uses, and how often. A rare schedule needs several faults of the right kinds, and is
 // spoiled by others.
@@ -75,6 +78,14 @@ type mixture struct {
 	clients sync.WaitGroup
 	writes  writers
 	written int
+
+	readPercent int        // how many of the acknowledged writes are followed by reads
+	seen        []seenZxid // the highest zxid that any client has received, each time that it grew; guarded by writes.mu
+}
+
+type seenZxid struct {
+	at   time.Time
+	zxid znode.Zxid
 }
 
 // mixedFault is a kind of fault, or of an operator's request.
@@ -110,6 +121,7 @@ func newMixture(c *servedCluster, rng *rand.Rand) *mixture {
 	}
 	m.held = make([]int, c.Len())
 	m.unlucky = rng.IntN(c.Len())
+	m.readPercent = []int{5, 20, 50}[rng.IntN(3)]
 	var chosen []string
 	kindPercent := 20 + rng.IntN(40)
 	for _, kind := range kinds {
@@ -153,11 +165,24 @@ func (m *mixture) commonFaults() []mixedFault {
 			m.Freeze(victim)
 			m.later(m.upTo(longestFault), func() { m.Thaw(victim) })
 		}},
+		{"pause", func(leader, victim, _ int) {
+			paused := []int{leader, victim}[m.rng.IntN(2)]
+			m.Pause(paused, m.upTo(longestFault))
+			m.write(paused)
+		}},
 		{"lost response", func(_, victim, _ int) { m.loseResponse(victim, false) }},
 		{"crash after storing a request", func(_, victim, _ int) { m.loseResponse(victim, true) }},
 		{"slow disk", func(_, victim, _ int) {
 			m.Disk(victim).Slow(m.upTo(400 * time.Millisecond))
 			m.later(m.upTo(longestFault), func() { m.Disk(victim).Slow(0) })
+		}},
+		{"slow followers", func(leader, _, _ int) {
+			for i := range m.Len() {
+				if i != leader {
+					m.Disk(i).Stall(m.upTo(time.Second))
+				}
+			}
+			m.write(leader)
 		}},
 		{"stalled disk", func(_, victim, _ int) { m.Disk(victim).Stall(m.upTo(longestFault)) }},
 		{"broken disk", func(_, victim, _ int) {
@@ -281,6 +306,7 @@ func (m *mixture) wait(d time.Duration) {
 		}
 	}
 	m.finishRebuild()
+	m.checkRecentStates()
 }
 
 // start starts a member that is down, as a supervisor would. Only a broken disk may have stopped it, or keep it from starting.
@@ -384,8 +410,15 @@ func (m *mixture) write(via int) {
 	m.written++
 	id := fmt.Sprint(m.written)
 	txn := &znode.Txn{Ops: []znode.Op{sequential(id), largeWrite(m.rng.IntN(2 << 10))}}
+	reads := m.rng.IntN(100) < m.readPercent
 	m.ask(via, func(ctx context.Context, n *raftfsm.Node) {
-		_, err := n.Propose(ctx, txn)
+		r, err := n.Propose(ctx, txn)
+		if err == nil {
+			m.see(r.Zxid)
+		}
+		if err == nil && reads {
+			m.readEverywhere()
+		}
 		m.writes.mu.Lock()
 		defer m.writes.mu.Unlock()
 		if err == nil {
@@ -394,6 +427,58 @@ func (m *mixture) write(via int) {
 			m.writes.unknown[id] = true
 		}
 	})
+}
+
+// readEverywhere reads linearizably through each member. No read may miss a zxid that a client received before it began.
+func (m *mixture) readEverywhere() {
+	want := m.seenBy(time.Now())
+	for i := range len(m.held) {
+		m.ask(i, func(ctx context.Context, n *raftfsm.Node) {
+			s, err := n.Linearizable(ctx)
+			if err != nil {
+				return
+			}
+			if s.Zxid < want {
+				m.t.Errorf("a linearizable read through member %d returned zxid %d, want at least %d", i, s.Zxid, want)
+			}
+			m.see(s.Zxid)
+		})
+	}
+}
+
+// checkRecentStates checks the members that would trust their accounts without asking the leader.
+func (m *mixture) checkRecentStates() {
+	want := m.seenBy(time.Now().Add(-recentStateLimit))
+	for i := range m.Len() {
+		n := m.Node(i)
+		if n == nil || !n.HasRecentState() {
+			continue
+		}
+		if s, err := n.State(); err == nil && s.Zxid < want {
+			m.t.Errorf("%s calls zxid %d recent, although %d was acknowledged %v ago", m.Name(i), s.Zxid, want, recentStateLimit)
+		}
+	}
+}
+
+// see records that a client has received a zxid.
+func (m *mixture) see(z znode.Zxid) {
+	m.writes.mu.Lock()
+	defer m.writes.mu.Unlock()
+	if len(m.seen) == 0 || z > m.seen[len(m.seen)-1].zxid {
+		m.seen = append(m.seen, seenZxid{time.Now(), z})
+	}
+}
+
+// seenBy returns the highest zxid that any client had received by the given time.
+func (m *mixture) seenBy(t time.Time) znode.Zxid {
+	m.writes.mu.Lock()
+	defer m.writes.mu.Unlock()
+	for _, s := range slices.Backward(m.seen) {
+		if !s.at.After(t) {
+			return s.zxid
+		}
+	}
+	return 0
 }
 
 // holdSessions opens one short session after another, and renews each by keepalives and writes. A renewal is often too late, so

@@ -99,6 +99,8 @@ func (h *host) machine() string {
 
 // process is one run of a member on a host, from its start until it stops or crashes.
 type process struct {
+	pausedUntil atomic.Pointer[time.Time] // see Cluster.Pause
+
 	host       *host
 	node       *raftfsm.Node
 	disk       *mounted
@@ -258,6 +260,7 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	if err != nil {
 		return nil, err
 	}
+	observer.restarted(stable)
 	snaps, err := guard.NewSnaps(observedSnaps{h.snaps, observer}, logs)
 	if err != nil {
 		return nil, err
@@ -396,6 +399,9 @@ type processStable struct {
 
 // SetUint64 stores a number, such as the term.
 func (s processStable) SetUint64(key []byte, val uint64) error {
+	if string(key) == keyVoteTerm {
+		s.observer.voting(val)
+	}
 	defer s.observer.termStored()
 	return s.unlessDead(s.Stable.SetUint64(key, val))
 }
@@ -410,8 +416,7 @@ func (s processStable) SetTermAndVote(term uint64, candidate []byte) error {
 func (s processStable) Set(key, val []byte) error {
 	err := s.Stable.Set(key, val)
 	if err == nil && string(key) == keyVoteCandidate {
-		term, _ := s.GetUint64([]byte(keyVoteTerm))
-		s.observer.voted(term, string(val))
+		s.observer.voted(string(val))
 	}
 	return err
 }

@@ -77,6 +77,25 @@ func (c *Cluster) untilDisarmed() func(effect func()) {
 // anything, but its connections stay open. Its timers keep running. Thaw, Heal and a crash end the freeze.
 func (c *Cluster) Freeze(i int) { c.net.SetPaused(c.hosts[i].machine(), true) }
 
+// Pause is like Freeze, but ends after the given time, and also stops Raft's main loop at the member's next append. A leader
+// that is sent a write therefore continues to believe that it leads, as after SIGSTOP. Its other goroutines keep running, because
+// a process that resumes may run any of them first.
+func (c *Cluster) Pause(i int, length time.Duration) {
+	p, machine := c.hosts[i].up.Load(), c.hosts[i].machine()
+	if p == nil {
+		return
+	}
+	p.pausedUntil.Store(new(time.Now().Add(length)))
+	c.net.SetPaused(machine, true)
+	time.AfterFunc(length, func() { c.net.SetPaused(machine, false) })
+}
+
+func (p *process) sleepWhilePaused() {
+	if until := p.pausedUntil.Load(); until != nil {
+		time.Sleep(time.Until(*until))
+	}
+}
+
 // Frozen reports whether member i is frozen.
 func (c *Cluster) Frozen(i int) bool { return c.net.Paused(c.hosts[i].machine()) }
 

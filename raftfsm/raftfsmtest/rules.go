@@ -15,9 +15,11 @@ type Rule string
 const (
 	OneLeader           Rule = "a term has one leader"
 	OneVote             Rule = "a member casts one vote in a term"
+	VotesSurvive        Rule = "a vote survives a restart"
 	TermsNeverFall      Rule = "a member's term never falls"
 	LogsMatch           Rule = "logs that share an entry are identical up to it"
 	CommitsStay         Rule = "a committed entry never changes"
+	CommitsAreDurable   Rule = "a committed entry is durable on a quorum"
 	LeadersHaveCommits  Rule = "a leader has every entry that was committed in an earlier term"
 	TermCoversData      Rule = "a member's term covers its log and its snapshot"
 	LatestConfiguration Rule = "a member uses the latest configuration in its snapshot and log"

@@ -2,6 +2,7 @@ package raftfsmtest
 
 import (
 	"hash/crc32"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -50,6 +51,7 @@ type raftRecord struct {
 	leaders        map[uint64]string // by term
 	terms          map[*Disk]uint64
 	votes          map[ballot]string
+	durable        map[position][]string // the members that have synced an entry
 }
 
 func newRaftRecord(v *verdicts) *raftRecord {
@@ -62,6 +64,7 @@ func newRaftRecord(v *verdicts) *raftRecord {
 		leaders:        make(map[uint64]string),
 		terms:          make(map[*Disk]uint64),
 		votes:          make(map[ballot]string),
+		durable:        make(map[position][]string),
 	}
 }
 
@@ -77,6 +80,8 @@ type raftObserver struct {
 	committed uint64     // the commit index that was checked last
 	decodedAt position   // the entry that holds decoded
 	decoded   raft.Configuration
+	unsynced  []unsyncedEntry // oldest first
+	voteTerm  uint64          // the term of the vote that the member is storing
 }
 
 // check runs f with the record locked, unless the process has crashed. Other members cannot see what it does after that.
@@ -139,12 +144,17 @@ func (o *raftObserver) termStored() {
 	})
 }
 
-// voted is called after the member has stored a vote.
-func (o *raftObserver) voted(term uint64, candidate string) {
+// voting is called before the member stores the term of a vote.
+func (o *raftObserver) voting(term uint64) {
+	o.check(func() { o.voteTerm = term })
+}
+
+// voted is called after the member has stored the candidate of that vote.
+func (o *raftObserver) voted(candidate string) {
 	o.check(func() {
-		b := ballot{o.process.disk.disk, term}
+		b := ballot{o.process.disk.disk, o.voteTerm}
 		if earlier, voted := o.votes[b]; voted && earlier != candidate {
-			o.broken(OneVote, "%s voted for %q and %q in term %d", o.name, earlier, candidate, term)
+			o.broken(OneVote, "%s voted for %q and %q in term %d", o.name, earlier, candidate, b.term)
 		}
 		o.votes[b] = candidate
 	})
@@ -218,7 +228,9 @@ func (o *raftObserver) Applied(time.Duration) {
 		}
 		if index := o.raft.CommitIndex(); index > o.committed {
 			o.committed = index
-			o.recordCommit(position{index, o.entry(index).Term}, o.raft.CurrentTerm())
+			at := position{index, o.entry(index).Term}
+			o.checkDurable(at)
+			o.recordCommit(at, o.raft.CurrentTerm())
 		}
 	})
 }
@@ -265,7 +277,7 @@ func (o *raftObserver) checkConfiguration() {
 	if o.raft == nil {
 		return
 	}
-	at, want := o.lastConfigurationInLog()
+	at, want := o.lastConfigurationInLog(math.MaxUint64)
 	s := o.snapshot()
 	switch {
 	case s.Index > o.raft.AppliedIndex():
@@ -280,9 +292,12 @@ func (o *raftObserver) checkConfiguration() {
 	}
 }
 
-// lastConfigurationInLog returns the last configuration in the member's log. The position is zero if there is none.
-func (o *raftObserver) lastConfigurationInLog() (position, raft.Configuration) {
+// lastConfigurationInLog returns the last configuration in the member's log up to an index. The position is zero if there is none.
+func (o *raftObserver) lastConfigurationInLog(upTo uint64) (position, raft.Configuration) {
 	for _, index := range slices.Backward(o.configurations) {
+		if index > upTo {
+			continue
+		}
 		e := o.entry(index)
 		if e.Type != raft.LogConfiguration {
 			continue
@@ -319,14 +334,33 @@ func (l observedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raf
 
 // StoreLogs appends entries.
 func (l observedLog) StoreLogs(entries []*raft.Log) error {
+	l.observer.process.sleepWhilePaused()
 	l.observer.appending(entries)
-	return l.mounted.StoreLogs(entries)
+	err := l.mounted.StoreLogs(entries)
+	if err == nil {
+		l.observer.stored(entries)
+	}
+	return err
 }
 
 // WriteLogs appends entries that are not durable yet.
 func (l observedLog) WriteLogs(entries []*raft.Log) (end uint64, err error) {
+	l.observer.process.sleepWhilePaused()
 	l.observer.appending(entries)
-	return l.mounted.WriteLogs(entries)
+	end, err = l.mounted.WriteLogs(entries)
+	if err == nil {
+		l.observer.written(entries, end)
+	}
+	return end, err
+}
+
+// SyncTo makes the writes up to end durable.
+func (l observedLog) SyncTo(end uint64) error {
+	err := l.mounted.SyncTo(end)
+	if err == nil {
+		l.observer.synced(end)
+	}
+	return err
 }
 
 // DeleteRange deletes the entries from lo to hi inclusive.
