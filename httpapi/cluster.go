@@ -217,11 +217,11 @@ func (a *API) postUpgrade(req *request) error {
 
 // changeMembership runs a membership change with the timeout of a write.
 func (req *request) changeMembership(f func(context.Context) error) error {
-	if err := req.checkLogin(); err != nil { // The body may have taken long to arrive.
-		return err
-	}
 	ctx, cancel := context.WithTimeout(req.writeContext(), req.api.settings.WriteWait)
 	defer cancel()
+	if err := req.api.service.ConfirmLogin(ctx, &req.caller); err != nil {
+		return err
+	}
 	err := f(ctx)
 	if errors.Is(err, command.ErrUnknown) {
 		// Membership changes are idempotent, so the usual advice about idempotency keys does not apply.

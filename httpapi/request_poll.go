@@ -145,10 +145,7 @@ func (p *poll) examine(v service.View, changedAt znode.Zxid) (_ service.View, do
 	if !done || !p.needsConfirmation() {
 		return v, done, nil
 	}
-	if v, err = p.req.api.service.Latest(p.req.r.Context(), &p.req.caller); err == nil {
-		err = p.req.checkLogin()
-	}
-	if err != nil {
+	if v, err = p.req.api.service.Latest(p.req.r.Context(), &p.req.caller); err != nil {
 		return v, true, err
 	}
 	p.caughtUp = true

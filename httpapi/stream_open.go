@@ -14,6 +14,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/sessions/login"
 	"holt/sessions/service"
 )
 
@@ -230,7 +231,9 @@ func (s *stream) awaitPosition() (service.View, error) {
 		if err == nil && !isPlain {
 			err = now.RequireReached(position)
 		}
-		_, refused := errors.AsType[*service.Error](err) // Any other error means that there is no quorum to ask yet.
+		_, refused := errors.AsType[*service.Error](err)
+		_, revoked := errors.AsType[*login.Error](err)
+		refused = refused || revoked // Any other error means that there is no quorum to ask yet.
 		switch {
 		case err == nil:
 			return now, nil

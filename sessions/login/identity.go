@@ -214,6 +214,17 @@ func (id *Identity) Verified() bool { return id.cert != nil || id.User() != "" |
 // Revocable reports whether the client has a credential that Authenticator.Check may reject later.
 func (id *Identity) Revocable() bool { return id.cert != nil || id.sasl != nil || len(id.logins) > 0 }
 
+// DependsOnAccounts reports whether a change of the replicated accounts can revoke one of the client's logins. That includes
+// a password from elsewhere, because an account of the same name would take precedence.
+func (id *Identity) DependsOnAccounts() bool {
+	for i := range id.logins {
+		if r := id.logins[i].role; r != roleSuperuser && r != roleJWT && r != roleMember {
+			return true
+		}
+	}
+	return false
+}
+
 // Who returns the identities that ACLs match. They are computed on first use, because most requests meet no ACL.
 func (id *Identity) Who() acl.Who {
 	if id.who != "" {

@@ -197,10 +197,7 @@ func (s *Service) authorizeAccountChange(ctx context.Context, c *Caller, change 
 	if err := change.Validate(); err != nil {
 		return nil, &Error{Code: BadArguments, Detail: strings.ReplaceAll(err.Error(), "\n", "; ")}
 	}
-	v, err := s.Latest(ctx, c)
-	if err == nil {
-		err = s.logins.Check(&c.Identity) // A credential that was just revoked must not be able to issue another.
-	}
+	v, err := s.Latest(ctx, c) // A credential that was just revoked must not be able to issue another.
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,10 @@ const (
 // session in a tight loop cannot fill the lane.
 const maxLaneRenewals = 4
 
+// maxLaneHolders bounds the requests in limits.RenewalLane that renew or release a lock or a claim, so that most of the lane
+// is left to the renewals of sessions.
+const maxLaneHolders = 512
+
 // Client returns the client to which the caller's work is charged.
 func (c *Caller) Client() limits.ClientID {
 	return limits.ClientID{User: c.Identity.VerifiedName(), Address: c.Address}
@@ -36,6 +40,9 @@ func (c *Caller) Client() limits.ClientID {
 // short, renewals and the writes of other clients never wait long for it. A patient caller waits until ctx ends, and any
 // other is rejected early.
 func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.Txn, patient bool, timeUp <-chan struct{}) ([]*znode.Result, error) {
+	if err := s.ConfirmLogin(ctx, c); err != nil {
+		return nil, err
+	}
 	first := &txns[0].Ops[0]
 	if c.Claim == nil || first.Kind == znode.CloseSession { // Ending a session relieves the member, and happens only once.
 		return s.proposer.ProposeAllUntil(ctx, txns, timeUp)
@@ -48,6 +55,11 @@ func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.T
 		return nil, err
 	}
 	defer write.Finish()
+	if write.Waited() {
+		if err := s.logins.Check(&c.Identity); err != nil {
+			return nil, err
+		}
+	}
 	results, err := s.proposer.ProposeAllUntil(ctx, txns, timeUp)
 	if err == nil && first.Kind == znode.OpenSession && len(results) > 0 {
 		s.noteSessionUser(c, results[0])
@@ -117,10 +129,11 @@ func (s *Service) countSubtree(p znode.Path, probed *int) (size int) {
 	return size
 }
 
-// renewalLane counts the renewals of each session in limits.RenewalLane.
+// renewalLane counts the requests in limits.RenewalLane.
 type renewalLane struct {
-	mu       sync.Mutex // guards inFlight
-	inFlight map[znode.SessionKey]int
+	mu       sync.Mutex               // guards the fields below
+	inFlight map[znode.SessionKey]int // the renewals of each session
+	holders  int                      // the requests from EnterHolderLane
 }
 
 // EnterRenewalLane admits a renewal that did not fit into limits.Requests. It succeeds only for a session that this
@@ -146,6 +159,23 @@ func (s *Service) EnterRenewalLane(c *Caller, key znode.SessionKey) (leave func(
 		if lane.inFlight[key]--; lane.inFlight[key] == 0 {
 			delete(lane.inFlight, key)
 		}
+	}, true
+}
+
+// EnterHolderLane is like EnterRenewalLane, for a request that renews or releases a lock or a claim.
+func (s *Service) EnterHolderLane(c *Caller) (leave func(), ok bool) {
+	lane := &s.renewalLane
+	lane.mu.Lock()
+	defer lane.mu.Unlock()
+	if lane.holders == maxLaneHolders || !c.Claim.TryAcquire(limits.RenewalLane, 1) {
+		return nil, false
+	}
+	lane.holders++
+	return func() {
+		c.Claim.Release(limits.RenewalLane, 1)
+		lane.mu.Lock()
+		defer lane.mu.Unlock()
+		lane.holders--
 	}, true
 }
 

@@ -39,13 +39,14 @@ func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) 
 	} else {
 		state, err = s.awaitZxid(ctx, c.Seen, c.RefuseBy)
 	}
-	if err == nil {
-		err = s.requireDataIn(state, c)
+	if err != nil {
+		return newView(state, c), err
 	}
+	v, err := s.viewAfterWait(state, c)
 	if err == nil {
 		err = s.checkSession(ctx, c, state, consistency == Local) // A linearizable read has already renewed it.
 	}
-	return newView(state, c), err
+	return v, err
 }
 
 // Current returns this member's state at once. It ignores c.Seen and the caller's session, so it is meant for the
@@ -71,10 +72,10 @@ func (s *Service) Refresh(c *Caller) (View, error) {
 // Latest is like Current, but linearizable.
 func (s *Service) Latest(ctx context.Context, c *Caller) (View, error) {
 	state, err := s.linearizableAndRenew(ctx, nil)
-	if err == nil {
-		err = s.requireDataIn(state, c)
+	if err != nil {
+		return newView(state, c), err
 	}
-	return newView(state, c), err
+	return s.viewAfterWait(state, c)
 }
 
 // CatchUp waits until this member has reached a zxid that the client may have from another member. If a quorum
@@ -83,7 +84,7 @@ func (s *Service) CatchUp(ctx context.Context, c *Caller, z znode.Zxid) (View, e
 	briefly, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	if state, err := s.reader.StateAt(briefly, z); err == nil {
-		return newView(state, c), s.requireDataIn(state, c)
+		return s.viewAfterWait(state, c)
 	}
 	return s.Latest(ctx, c)
 }

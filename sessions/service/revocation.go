@@ -1,16 +1,51 @@
 package service
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"holt/raftfsm/znode"
 	"holt/sessions/login"
 )
 
 // RevocationInterval is the time between two checks of the credentials of long-lived requests and connections.
 const RevocationInterval = 500 * time.Millisecond
+
+// ConfirmLogin returns an error if the caller's credentials are no longer valid. It must precede every change that a client
+// makes; Write does this by itself. Apply does not know the credentials, so this is the only check.
+//
+// A member that has been cut off, paused or far behind may have missed a revocation. It first catches up, for at most
+// Settings.WriteWait. An error always means that nothing was applied.
+func (s *Service) ConfirmLogin(ctx context.Context, c *Caller) error {
+	if c.Identity.DependsOnAccounts() && !s.hasRecentState() {
+		ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
+		defer cancel()
+		if _, err := s.reader.Linearizable(ctx); err != nil {
+			return err
+		}
+	}
+	return s.logins.Check(&c.Identity)
+}
+
+// hasRecentState reports whether this member has applied all but the last few seconds of writes. A Reader that cannot say so
+// is not replicated.
+func (s *Service) hasRecentState() bool {
+	member, replicated := s.reader.(interface{ HasRecentState() bool })
+	return !replicated || member.HasRecentState()
+}
+
+// viewAfterWait returns the caller's view of a state for which it may have waited. That state can contain the revocation of
+// its credentials, so they are checked again. c may be nil.
+func (s *Service) viewAfterWait(state *znode.State, c *Caller) (View, error) {
+	err := s.requireDataIn(state, c)
+	if err == nil && c != nil {
+		err = s.logins.Check(&c.Identity)
+	}
+	return newView(state, c), err
+}
 
 // loginWatcher checks the credentials of long-lived requests and connections. It polls, because credentials also
 // become invalid without a transaction: the users file changes, or a token or a certificate expires. One timer serves

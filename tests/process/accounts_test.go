@@ -3,13 +3,19 @@ package process
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
 )
 
 // rootDigest is the output of 'holt digest root' for the password "root".
@@ -80,4 +86,86 @@ func TestAccountsTakeEffectOnEveryMemberAtOnce(t *testing.T) {
 	down.Start().Ready()
 	everywhere(ann, client.AuthFailed, down)
 	everywhere(client.Config{Token: previous.Secret}, client.AuthFailed, down)
+}
+
+// A follower is stopped with SIGSTOP while a token, a password and a group are revoked. Their writes and reads arrive on both
+// protocols more than 5 s later, and wait in its sockets until it continues. It believes that it is healthy then.
+func TestRevokedLoginsAchieveNothingOnAPausedMember(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := zktest.Start(t, bin, 3, harness.Env{"HOLT_SUPER": rootDigest})
+	paused := c.Followers()[0]
+	root, err := client.New(client.Config{Endpoints: []string{c.Leader().URL}, User: "root", Password: "root", Timeout: harness.Patience})
+	check(nil, err)
+	defer root.Close()
+	check(root.Put(ctx, "/secret", []byte("old"), client.CreateOnly()))
+	check(root.SetPolicy(ctx, "/", []wire.ACLEntry{{Scheme: "group", ID: "staff", Perms: "cdrwa"}}))
+	passwords := map[string]string{"token": "", "password": "first", "group": "first"}
+	for user := range passwords {
+		check(root.SetUser(ctx, user, wire.UserUpdate{Password: new("first"), Groups: []string{"staff"}}, client.CreateOnly()))
+	}
+	token, err := root.CreateToken(ctx, "token", "", 0)
+	check(nil, err)
+	passwords["token"] = token.Secret
+
+	var requests []func() (read []byte)
+	for user, password := range passwords {
+		for _, method := range []string{http.MethodPut, http.MethodGet} {
+			web := &http.Client{Transport: &http.Transport{}, Timeout: harness.Patience}
+			defer web.CloseIdleConnections()
+			send := func(method, target string) (body []byte) {
+				req, _ := http.NewRequestWithContext(ctx, method, paused.URL+target, nil)
+				req.SetBasicAuth(user, password)
+				if res, err := web.Do(req); err == nil {
+					defer res.Body.Close()
+					body, _ = io.ReadAll(res.Body)
+				}
+				return body
+			}
+			const read = "/v1/znodes/secret?consistency=linearizable"
+			if got := string(send(http.MethodGet, read)); got != "old" {
+				t.Fatalf("before the revocation, %s read %q, want old", user, got)
+			}
+			target := map[string]string{http.MethodPut: "/v1/znodes/secret", http.MethodGet: read}[method]
+			requests = append(requests, func() []byte { return send(method, target) })
+		}
+		conn := zktest.Connect(t, 40*time.Second, zktest.Addr(paused))
+		check(nil, conn.AddAuth("digest", []byte(user+":"+password)))
+		check(conn.Set("/secret", []byte("old"), -1))
+		requests = append(requests, func() []byte {
+			_, _ = conn.Set("/secret", nil, -1)
+			data, _, _ := conn.Get("/secret")
+			return data
+		})
+	}
+
+	paused.Signal(syscall.SIGSTOP)
+	for range 4 { // The member needs a moment to reach the revocations.
+		check(root.Put(ctx, "/padding", make([]byte, 1<<20), client.Precondition{}))
+	}
+	check(nil, root.RevokeToken(ctx, "token", token.ID))
+	check(root.SetUser(ctx, "password", wire.UserUpdate{Password: new("second")}, client.Precondition{}))
+	check(root.SetUser(ctx, "group", wire.UserUpdate{Groups: []string{}}, client.Precondition{}))
+	check(root.Put(ctx, "/secret", []byte("replaced"), client.Precondition{}))
+	time.Sleep(5 * time.Second)
+	var sent sync.WaitGroup
+	for _, request := range requests {
+		sent.Go(func() {
+			if string(request()) == "replaced" {
+				t.Error("a revoked login has read the secret that was stored after its revocation")
+			}
+		})
+	}
+	time.Sleep(500 * time.Millisecond)
+	paused.Signal(syscall.SIGCONT)
+	sent.Wait()
+	if got, err := root.Get(ctx, "/secret", client.Linearizable); err != nil || string(got.Data) != "replaced" {
+		t.Errorf("Get(/secret) = %+v, %v; want the value that was stored after the revocations", got, err)
+	}
 }
