@@ -26,6 +26,9 @@ func (p *pipeline) read() {
 	}
 	in.before = func() {
 		p.writes.Flush()
+		if !in.begun {
+			memory.releaseCredit() // The pipeline may now be idle for long.
+		}
 		p.deadline.set(in.number, in.begun)
 	}
 	for p.readLine(in, memory) {
@@ -362,6 +365,12 @@ func (m *lineMemory) reserveLine(n int) error {
 // trim releases what a long line has not needed.
 func (m *lineMemory) trim() {
 	if m.credit > pipelineCreditBytes {
+		m.releaseCredit()
+	}
+}
+
+func (m *lineMemory) releaseCredit() {
+	if m.credit > 0 {
 		m.req.claim.Release(limits.Bytes, int64(m.credit))
 		m.credit = 0
 	}

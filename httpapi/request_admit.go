@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 	renewalLane
 	// bulkRenewalLane is for the renewal of the sessions that the body lists.
 	bulkRenewalLane
+	// holderLane is for the requests that renew or release a lock or a claim. Its waiters may be what fills the member.
+	holderLane
 )
 
 // maxPacedBody is the size of the largest body that stays unread while the rejection of its request waits.
@@ -85,6 +88,8 @@ func (req *request) enterLane() (ok bool) {
 		}
 	case bulkRenewalLane:
 		ok = req.claim.TryAcquire(limits.BulkRenewalLane, 1)
+	case holderLane:
+		req.leaveLane, ok = req.api.service.EnterHolderLane(&req.caller)
 	}
 	req.bytesExempt = ok // The size of the lane bounds the memory of its requests.
 	return ok
@@ -113,25 +118,25 @@ func (req *request) release() {
 	req.claim.Close()
 }
 
-// reserveBytes waits briefly for n units of limits.Bytes. If they are not available at once, a request that qualifies
-// for a lane takes a place there instead.
-func (req *request) reserveBytes(n int) error {
+// tryReserve takes n units of limits.Bytes if they are available at once. Otherwise, a request whose lane covers its memory
+// takes a place there instead.
+func (req *request) tryReserve(n int) bool {
 	if lane := req.endpoint.lane; lane == operatorLane || lane == bulkRenewalLane {
-		if req.bytesExempt || req.claim.TryAcquire(limits.Bytes, int64(n)) || req.enterLane() {
-			return nil
-		}
+		return req.bytesExempt || req.claim.TryExtend(int64(n)) || req.enterLane()
 	}
-	return req.claim.Wait(req.r.Context(), limits.Bytes, int64(n))
+	return req.claim.TryExtend(int64(n))
 }
 
 // reserveBody reserves memory for a body of size bytes and for the copy of it that is decoded or proposed. It can be
-// called again as the body grows.
+// called again as the body grows, and waits only briefly.
 func (req *request) reserveBody(size int) error {
 	if size <= limits.FreeBytes || 2*size <= req.bodyBytes {
 		return nil
 	}
-	if err := req.reserveBytes(2*size - req.bodyBytes); err != nil {
-		return err
+	if n := 2*size - req.bodyBytes; !req.tryReserve(n) {
+		if err := req.claim.Wait(req.r.Context(), limits.Bytes, int64(n)); err != nil {
+			return err
+		}
 	}
 	req.bodyBytes = 2 * size
 	return nil
@@ -147,15 +152,34 @@ func (req *request) releaseBody() {
 // reserveResponse makes sure that size bytes are reserved for the response. Once the response has begun, it can no longer
 // be replaced with a rejection, so the wait is longer and an error aborts it. After a write has been applied, use
 // ResponseMemory.Charge instead, because a rejection would claim that nothing was applied.
+//
+// A response that has to wait first releases its smaller reservation, so that responses never wait for each other's parts.
+// The caller must not keep a large buffer meanwhile.
 func (req *request) reserveResponse(size int) error {
+	if req.tryReserveResponse(size) {
+		return nil
+	}
+	req.responseMemory.Release(&req.caller)
 	return req.responseMemory.Reserve(size, func(n int) error {
 		if req.status == 0 {
-			return req.reserveBytes(n)
+			return req.claim.WaitParked(req.r.Context(), limits.Bytes, int64(n))
 		}
 		ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.StreamWriteTimeout)
 		defer cancel()
-		return req.claim.Block(ctx, limits.Bytes, int64(n))
+		return req.claim.BlockParked(ctx, limits.Bytes, int64(n))
 	})
+}
+
+var errMustWait = errors.New("the memory is not available at once")
+
+// tryReserveResponse is like reserveResponse, but never waits.
+func (req *request) tryReserveResponse(size int) bool {
+	return req.responseMemory.Reserve(size, func(n int) error {
+		if !req.tryReserve(n) {
+			return errMustWait
+		}
+		return nil
+	}) == nil
 }
 
 // computeBytes is the size of an input or output above which parsing or encoding it needs a unit of limits.Compute.

@@ -3,6 +3,8 @@ package httpapi_test
 import (
 	"bufio"
 	"context"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -142,4 +144,33 @@ func TestCloseStalledClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T)
 			}
 		})
 	}
+}
+
+// The waiters of a lock occupy every connection. Its holder can still release it, and a worker can renew and end its claims.
+func TestHoldersAreServedWhenAllConnectionsAreBusy(t *testing.T) {
+	withConnections(t, func(c *testClients, dial func() *wireConn) {
+		holder, waiter := "Holt-Session: "+c.session(modest).ID, "Holt-Session: "+c.session(modest).ID
+		c.do(modest, "POST /v1/locks/printer\n"+holder).is(200)
+		var claims []string
+		for range 2 {
+			c.do(modest, "POST /v1/queues/jobs\n\nwork").is(201)
+			var claim wire.Claim
+			if err := json.Unmarshal([]byte(c.do(modest, "POST /v1/claims/jobs?ttl=1m").body), &claim); err != nil {
+				t.Fatal(err)
+			}
+			claims = append(claims, fmt.Sprint(claim.Path, "?fencing_token=", claim.FencingToken))
+		}
+		for i := range c.usage(limits.Connections).Limit {
+			dial().sendLines(fmt.Sprintf("POST /v1/locks/printer?wait=1m&holder=w%d HTTP/1.1", i), "Host: localhost", waiter, "")
+		}
+		synctest.Wait()
+		dial().sendRequest("GET", "/v1/znodes/").fails(429, wire.Throttled)
+
+		dial().sendRequest("PUT", "/v1/claims"+claims[0]).is(200)
+		dial().sendRequest("DELETE", "/v1/queues"+claims[0]).is(204)
+		dial().sendRequest("DELETE", "/v1/claims"+claims[1]).is(204)
+		conn := dial()
+		conn.sendLines("DELETE /v1/locks/printer HTTP/1.1", "Host: localhost", holder, "")
+		conn.readResponse("DELETE").is(204)
+	})
 }

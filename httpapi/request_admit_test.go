@@ -277,6 +277,8 @@ func TestWhichRequestsAnExhaustedPoolRejects(t *testing.T) {
 			{pools{limits.Bytes, limits.OperatorLane}, "GET /v1/quotas?all=true", 429},
 			{pools{limits.Requests}, "GET /v1/cluster" + root, 200},
 			{pools{limits.Requests, limits.RenewalLane}, "POST /v1/sessions/" + id + "/keepalive", 429},
+			{pools{limits.Requests, limits.OperatorLane}, "DELETE /v1/locks/absent\nHolt-Session: " + id, 404},
+			{pools{limits.Requests, limits.RenewalLane}, "DELETE /v1/locks/absent\nHolt-Session: " + id, 429},
 			{pools{limits.Streams}, "PUT /v1/snapshot" + root, 429},
 			{pools{limits.StreamPaths}, "GET /v1/watch/big?once=true&since=0", 200},
 			{pools{limits.LargeWrites}, "PUT /v1/znodes/big\n\n" + strings.Repeat("x", 100<<10), 429},

@@ -102,8 +102,11 @@ func (w *streamedResponse) reserveFor(n *znode.Znode) bool {
 	}
 	w.endCompute()
 	size := w.req.jsonBytes(n)
-	if w.err = w.req.reserveResponse(flushBytes + size); w.err != nil {
-		return false
+	if !w.req.tryReserveResponse(flushBytes + size) {
+		w.b = slices.Clone(w.b) // The buffer may have grown for an earlier value.
+		if w.err = w.req.reserveResponse(flushBytes + size); w.err != nil {
+			return false
+		}
 	}
 	w.beginCompute()
 	w.b = slices.Grow(w.b, size)

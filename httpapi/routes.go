@@ -65,14 +65,14 @@ func (a *API) route() {
 	a.on("POST", "/v1/locks/*", endpoint{belowRoot: true, handle: a.postLock, takesBody: true, keyed: true, repeats: "acl",
 		params: []string{"wait", "mode", "limit", "holder", "prefix", "acl"}})
 	a.on("GET", "/v1/locks/*", endpoint{belowRoot: true, handle: a.getLock, preconditions: preconditionHeaders, params: []string{"consistency", "wait", "limit"}})
-	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, keyed: true, params: []string{"holder", "fencing_token"}})
+	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, lane: holderLane, keyed: true, params: []string{"holder", "fencing_token"}})
 
 	a.on("POST", "/v1/queues/*", endpoint{belowRoot: true, handle: a.postItem, takesBody: true, keyed: true, params: []string{"acl"}, repeats: "acl"})
 	a.on("GET", "/v1/queues/*", endpoint{belowRoot: true, handle: a.getQueue, params: []string{"consistency", "wait", "limit", "after"}})
-	a.on("DELETE", "/v1/queues/*", endpoint{belowRoot: true, handle: a.deleteItem, keyed: true, params: []string{"fencing_token"}})
+	a.on("DELETE", "/v1/queues/*", endpoint{belowRoot: true, handle: a.deleteItem, lane: holderLane, keyed: true, params: []string{"fencing_token"}})
 	a.on("POST", "/v1/claims/*", endpoint{belowRoot: true, handle: a.postClaim, takesBody: true, keyed: true, params: []string{"wait", "ttl", "acl"}, repeats: "acl"})
-	a.on("PUT", "/v1/claims/*", endpoint{belowRoot: true, handle: a.putClaim, params: []string{"fencing_token"}})
-	a.on("DELETE", "/v1/claims/*", endpoint{belowRoot: true, handle: a.deleteClaim, takesBody: true, keyed: true, params: []string{"fencing_token", "delay"}})
+	a.on("PUT", "/v1/claims/*", endpoint{belowRoot: true, handle: a.putClaim, lane: holderLane, params: []string{"fencing_token"}})
+	a.on("DELETE", "/v1/claims/*", endpoint{belowRoot: true, handle: a.deleteClaim, lane: holderLane, takesBody: true, keyed: true, params: []string{"fencing_token", "delay"}})
 
 	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})
 	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, lane: operatorLane, params: []string{"consistency", "limit", "after", "text", "user", "sort", "include"}})

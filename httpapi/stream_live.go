@@ -18,9 +18,12 @@ const (
 	streamBatch = 32
 	// largeBytes is the size above which a block counts against MaxStreamBytes.
 	largeBytes = 16 << 10
-	// slowestRate is the minimum rate, in bytes per second, at which a client must accept a large block, after a grace
-	// period of StreamWriteTimeout.
-	slowestRate = 1 << 20
+	// partRate is the minimum rate, in bytes per second, at which a client must accept one write, after a grace period of
+	// StreamWriteTimeout.
+	partRate = 1 << 20
+	// waitingBeat is the interval of the comments on a stream that waits for this member's resources. Until a stream has
+	// named a leader, clients leave it after 5 s of silence.
+	waitingBeat = 2 * time.Second
 )
 
 // The encodings of a message. All streams that use the same encoding share its bytes.
@@ -411,18 +414,29 @@ func (s *stream) sendLarge(m *service.Message, size, form int) error {
 	}))
 }
 
-// await waits until c is closed, and sends the reason as a comment in the meantime. A nil c needs no wait.
+// await waits until c is closed, and sends the reason as a comment in the meantime. A nil c needs no wait. A member without
+// a leader sends only one comment for each heartbeat, so that a client moves to a member that is not cut off.
 func (s *stream) await(c <-chan struct{}, why string) error {
 	if c == nil {
 		return nil
 	}
-	for {
-		if err := s.comment(why); err != nil {
-			return err
+	beat := time.NewTicker(waitingBeat)
+	defer beat.Stop()
+	for due := true; ; {
+		if due {
+			if err := s.comment(why); err != nil {
+				return err
+			}
 		}
+		due = true
 		select {
 		case <-c:
+			if s.req.checkLogin() != nil {
+				return errEnding // The client learns the reason when it reconnects.
+			}
 			return nil
+		case <-beat.C:
+			due = s.req.api.cfg.Cluster.Status().Leader != ""
 		case <-s.timer.C:
 			if !time.Now().Before(s.endsAt) {
 				return errEnding

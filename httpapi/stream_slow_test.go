@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"bufio"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -12,7 +13,10 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/login"
 	"holt/tests/tier"
 )
 
@@ -187,5 +191,118 @@ func TestALargeMessageHasDataOnlyOnRequest(t *testing.T) {
 				t.Errorf("got %.150s and the error %v, want a message with data = %t", e, err, want)
 			}
 		}
+	})
+}
+
+// pacedReader reads 16 KiB per second, the slowest rate at which a stream must survive.
+type pacedReader struct{ io.Reader }
+
+func (r pacedReader) Read(b []byte) (int, error) {
+	const rate = 16 << 10
+	n, err := r.Reader.Read(b[:min(len(b), rate)])
+	time.Sleep(time.Duration(n) * time.Second / rate)
+	return n, err
+}
+
+// A slow client receives a large value and the change after it. A client that stops in the middle of the value is cut off after
+// the write timeout, whatever the size of the value.
+func TestALargeValueReachesASlowReader(t *testing.T) {
+	for name, query := range map[string]string{"message": "&since=0", "initial state": "&initial=true"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newStreamServer(t, newPipes())
+				value := strings.Repeat("x", 1_000_000)
+				w.do("create /a " + value)
+				slow, stalled := w.rawWatch("/v1/watch/a?include=data"+query), w.rawWatch("/v1/watch/a?include=data"+query)
+				received := make(chan string)
+				go func() { received <- readSlowlyUntil(slow, "small") }()
+				readUntil(t, stalled, "xxx")
+				synctest.Wait()
+				w.do("set /a small")
+				time.Sleep(httpapi.DefaultStreamWriteTimeout + 100*time.Millisecond)
+				if n, _ := w.Hub.Streams(); n != 1 {
+					t.Errorf("%d streams remain after the write timeout, want only the one that is read", n)
+				}
+				if got := <-received; !strings.Contains(got, value) || !strings.Contains(got, "small") {
+					t.Errorf("the slow client received %d bytes, want the large value and then the small one", len(got))
+				}
+			})
+		})
+	}
+}
+
+// readSlowlyUntil returns the body of a stream up to the line that contains last, or up to its end.
+func readSlowlyUntil(conn io.Reader, last string) string {
+	res, err := http.ReadResponse(bufio.NewReader(pacedReader{conn}), nil)
+	if err != nil {
+		return ""
+	}
+	var text strings.Builder
+	for lines := bufio.NewReader(res.Body); ; {
+		line, err := lines.ReadString('\n')
+		text.WriteString(line)
+		if err != nil || strings.Contains(line, last) {
+			return text.String()
+		}
+	}
+}
+
+// Until a stream has named a leader, clients leave it after 5 s of silence. A stream that waits for its initial state must
+// therefore not be silent, unless its member has no leader.
+func TestAStreamThatWaitsForItsTurnIsSilentOnlyWithoutALeader(t *testing.T) {
+	const clientPatience = 5 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		w.do("create /a")
+		defer takeInitialStates(w)()
+		conn := w.rawWatch("/v1/watch/a?initial=true")
+		for range 20 {
+			conn.SetReadDeadline(time.Now().Add(clientPatience))
+			readUntil(t, conn, "waiting for a turn")
+		}
+
+		w.Fail(apitest.Faults{NoLeader: true})
+		began := time.Now()
+		for err := error(nil); err == nil && time.Since(began) < time.Minute; {
+			conn.SetReadDeadline(time.Now().Add(clientPatience))
+			_, err = conn.Read(make([]byte, 100))
+		}
+		if took := time.Since(began); took > 2*clientPatience {
+			t.Errorf("a client would have left the member without a leader after %v, want at most %v", took, 2*clientPatience)
+		}
+	})
+}
+
+// takeInitialStates fills the pool of initial states until the result is called.
+func takeInitialStates(w *streamServer) (release func()) {
+	var others limits.Claim
+	httpapi.LimitsOf(w.api).Open(&others, limits.ClientID{}, time.Now())
+	others.Force(limits.InitialStates, 2*httpapi.MaxDumps)
+	return others.Close
+}
+
+// The initial state is read after the wait, so it may be newer than a revocation.
+func TestALoginIsCheckedAfterTheWaitForAnInitialState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		secret, hash := login.NewToken()
+		change := func(action znode.AccountAction) {
+			op := (&znode.AccountChange{Action: action, User: "app", Token: znode.Token{Hash: hash}}).Op()
+			if action == znode.SetUser {
+				op = (&znode.AccountChange{Action: action, User: "app"}).Op()
+			}
+			root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+			if res, err := w.Propose(t.Context(), &znode.Txn{Who: root, Ops: []znode.Op{op}}); err != nil || res.Code != znode.OK {
+				t.Fatalf("changing the account = %v, %v; want success", res, err)
+			}
+		}
+		change(znode.SetUser)
+		change(znode.CreateToken)
+		release := takeInitialStates(w)
+		c := w.watch("/v1/watch/a?initial=true&include=data", "Authorization: Bearer "+secret)
+		change(znode.RevokeToken)
+		w.do("create /a replaced")
+		release()
+		c.wantStreamEnd()
 	})
 }

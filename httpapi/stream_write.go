@@ -35,6 +35,9 @@ func (s *stream) writeBlock(block func([]byte) []byte) error {
 
 // write writes complete blocks, which may stay in the buffer of net/http until the next flush. A client that does not
 // accept them in time is disconnected, so that it cannot hold the memory and the goroutine indefinitely.
+//
+// Each part of a large block has its own deadline, because a slow client would resume before the same block forever. Once this
+// member ends its streams, the rest is one part, so that such a client cannot delay a shutdown.
 func (s *stream) write(b []byte) error {
 	if s.req.status == 0 {
 		s.req.WriteHeader(http.StatusOK)
@@ -42,12 +45,22 @@ func (s *stream) write(b []byte) error {
 			return err
 		}
 	}
+	s.req.claim.Count(0, len(b))
+	for ; len(b) > flushBytes && !s.ending(); b = b[flushBytes:] {
+		if err := s.writePart(b[:flushBytes]); err != nil {
+			return err
+		}
+	}
+	return s.writePart(b)
+}
+
+// writePart writes b under one deadline.
+func (s *stream) writePart(b []byte) error {
 	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
 		s.unflushed = 0
-		s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/slowestRate))
+		s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/partRate))
 	}
 	s.unflushed += len(b)
-	s.req.claim.Count(0, len(b))
 	_, err := s.req.ResponseWriter.Write(b)
 	return err
 }

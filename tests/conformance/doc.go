@@ -11,4 +11,6 @@
 //
 // coverage_test.go fails if a route or a transaction op in openapi.yaml, or an opcode that the server implements, has
 // no row.
+//
+// progress_test.go fills the member's pools, and checks that its clients still finish.
 package conformance

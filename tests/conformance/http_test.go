@@ -84,7 +84,7 @@ func (w *world) serveHTTP(cfg httpapi.Config) (stop func()) {
 	cfg.UI, cfg.Diagnoser, cfg.Activity = emptyUI{}, apitest.Findings{}, apitest.NoActivity{}
 	api, err := httpapi.New(cfg)
 	w.check(err)
-	srv, listener, stopped := httpapi.NewServer("", api.Handler(), cfg.Logger), w.listen(httpAddr), make(chan struct{})
+	srv, listener, stopped := httpapi.NewServer("", api.Handler(), cfg.Logger), w.pools.Listen(w.listen(httpAddr)), make(chan struct{})
 	go func() {
 		defer close(stopped)
 		_ = srv.Serve(listener) // It fails only when it is closed.

@@ -20,6 +20,7 @@ import (
 	"holt/raftfsm/peer/peertest"
 	"holt/raftfsm/znode"
 	"holt/sessions/audit"
+	"holt/sessions/limits"
 	"holt/sessions/login"
 	"holt/sessions/service"
 	"holt/tests/testutil"
@@ -39,6 +40,8 @@ type options struct {
 	oversized bool
 	// maxDataBytes replaces dataLimit, unless it is 0.
 	maxDataBytes int
+	// limits are the sizes of the member's pools.
+	limits limits.Config
 }
 
 // world is one member that serves both protocols on an in-memory network.
@@ -46,6 +49,7 @@ type world struct {
 	t       *testing.T
 	node    *apitest.Node
 	network *peertest.Network
+	pools   *limits.Table
 	users   users
 	audit   testutil.Buffer
 	root    acl.Who // the identities of the superuser
@@ -72,11 +76,13 @@ func withWorld(t *testing.T, o options, scenario func(*world)) {
 		cfg.Audit = audit.New(audit.Config{Destination: &w.audit, Logger: log})
 		defer cfg.Audit.Close()
 		cfg.MaxDataBytes = cmp.Or(o.maxDataBytes, dataLimit)
+		cfg.Limits = o.limits
 		cfg.Login = login.Config{
 			Super: acl.DigestOf(superuser, superuser).Name, Users: &w.users, RequireLogin: o.requireLogin, HashCost: bcrypt.MinCost,
 		}
 		svc, err := service.New(cfg.ServiceConfig)
 		w.check(err)
+		w.pools = svc.Limits()
 		var root login.Identity
 		w.check(svc.Logins().Password(t.Context(), &root, superuser, superuser, root.Peer))
 		w.root = root.Who()

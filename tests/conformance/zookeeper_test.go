@@ -15,13 +15,14 @@ import (
 
 // The opcodes that the client needs by itself.
 const (
+	opPing      = 11
 	opMulti     = 14
 	opMultiRead = 22
 	opAuth      = 100
 )
 
-// eventXid marks a frame as a watch event.
-const eventXid = -1
+// eventXid marks a frame as a watch event, and pingXid as a ping or its response.
+const eventXid, pingXid = -1, -2
 
 // zookeeperCodes translates ZooKeeper's results to the codes of the HTTP API, where that has them.
 var zookeeperCodes = map[int32]string{
