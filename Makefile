@@ -173,6 +173,7 @@ ifdef LONG
 	./tests/scripts/install-kubernetes
 	./tests/scripts/install-compose
 	./tests/scripts/install-traefik
+	./tests/scripts/install-frameworks
 	./tests/scripts/install-curl
 	./tests/scripts/install-browsers
 	./tests/zookeeper/install

@@ -4539,7 +4539,7 @@ components:
       description: |
         Undoes only the writes of the transaction with this zxid, in one transaction. The error is `bad_version` if one of
         those values has changed since, `history_expired` if its predecessor is gone, and `no_node` if the transaction
-        wrote nothing in the scope. A created znode that has gained other children stays, and is listed in `skipped`.
+        wrote nothing in the scope. A created or replaced znode that has other children stays, and is listed in `skipped`.
         This parameter counts as a precondition.
       schema: {type: integer, format: int64, minimum: 1}
     revertPartial:
@@ -5648,7 +5648,7 @@ components:
               new_type: {type: string, description: "The type with which `new` will be read."}
               encoding: {type: string, description: "`base64` if both values are encoded, because one is not UTF-8."}
         transaction: {type: integer, format: int64, minimum: 1, description: "The zxid to undo. It is absent if nothing was written, and `zxid` is then that of another write."}
-        base: {description: "For the dry run of a `PUT` with `include=data`, the base with which a `PATCH` makes the same changes. It is a mapping, or a string of YAML if JSON cannot hold the values or if the plan gives a znode both a value and keys. Send it unchanged."}
+        base: {description: "For the dry run of a `PUT` with `include=data`, the base with which a `PATCH` makes the same changes. It is a mapping, or a string of YAML if JSON cannot hold the values or the plan needs a note, such as for a key that stays for a lock. Send it unchanged."}
         warnings: {type: array, items: {type: string}, description: "Messages for people about likely mistakes."}
     Erased:
       type: object
@@ -6810,7 +6810,7 @@ components:
     RevertedSkippedReason:
       description: |
         `unknown_version`: the history lacks the znode's version of that time. `unknown_children`: the history has forgotten
-        some of its deleted children. `has_children`: the undone transaction created it, but it has other children now.
+        some of its deleted children. `has_children`: the undone transaction created or replaced it, but it has other children now.
       type: string
       enum: &RevertedSkippedReason [unknown_version, unknown_children, has_children]
       x-extensible-enum: *RevertedSkippedReason

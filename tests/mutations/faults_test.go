@@ -412,6 +412,18 @@ var faults = map[string][]mutation{
 		test:    "TestAFollowerThatCannotStoreAConfigurationKeepsRunning",
 		testPkg: "raftfsm",
 	}, {
+		name: "an undo takes a forgotten znode for one that never existed",
+		pkg:  "sessions/service",
+		old:  "!isRemembered && above.hasGap && p.mayHaveHadPredecessor(t)",
+		new:  "false",
+		test: "TestRandomUndosAreExactOrRefuseOrWarn",
+	}, {
+		name: "a reviewed prune removes the parent of a lock",
+		pkg:  "sessions/document",
+		old:  "p.Base.hasNote(stayingNote, was.Path)",
+		new:  "false",
+		test: "TestAPatchFromTheBaseOfARandomPlanMakesThatPlan",
+	}, {
 		name: "the doctor blames the network for a stuck leader",
 		pkg:  "cmd/holt/diagnosis",
 		old:  "m.Report != nil && isStuckLeader(m.health())",
@@ -1799,8 +1811,8 @@ var faults = map[string][]mutation{
 	}, {
 		name: "the base of a plan lets a patch mix every key",
 		pkg:  "sessions/document",
-		old:  "!p.Base.mixingLines[p.Base.mixingLine(path)]",
-		new:  "len(p.Base.mixingLines) == 0",
+		old:  "!p.Base.hasNote(mixingNote, path)",
+		new:  "len(p.Base.noteLines) == 0",
 		test: "TestTheBaseOfAPlanMixesOnlyTheKeysThatThePlanDid",
 	}, {
 		name: "a patch adds a key to a top that has become a value",
@@ -2660,8 +2672,8 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "a Python worker keeps an item whose return is refused",
 		file:    "httpapi/clients/python/src/holt/_queue.py",
-		old:     "while not lease.reason():\n                with contextlib.suppress(HoltError):",
-		new:     "while not lease.reason():\n                with contextlib.suppress(*_TRANSIENT):",
+		old:     "lease.ended.wait(next(pauses))",
+		new:     "return",
 		test:    "TestThePythonQueueSuitePasses",
 		testPkg: "tests/clients",
 	}, {

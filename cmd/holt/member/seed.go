@@ -57,7 +57,7 @@ func (m *member) reportIgnoredSeed() {
 		return
 	}
 	m.log.Warn(ignored+", and the tree has none of the seed's top-level keys; load it with 'holt apply / FILE', "+
-		"or delete all data with 'docker compose down -v' and start again", "seed", m.cfg.Seed)
+		"or, only if you need none of the present data, delete all of it with 'docker compose down -v' and start again", "seed", m.cfg.Seed)
 }
 
 // seedIsAbsentFrom reports whether the seed can be read and has top-level keys, none of which exists in the state.

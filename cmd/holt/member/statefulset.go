@@ -63,7 +63,7 @@ func (c Config) withPodAdvice(err error) error {
 	var store *guard.StoreError
 	untrusted := []guard.Reason{guard.ReasonDamaged, guard.ReasonAmnesia, guard.ReasonForeign}
 	if c.inStatefulSet() && errors.As(err, &store) && slices.Contains(untrusted, store.Reason) {
-		return fmt.Errorf("%w; on Kubernetes, instead of moving the directory and setting a variable, %s", err, wipePodAdvice)
+		return fmt.Errorf("%w; on Kubernetes, and only if all other members are ready, do not move the directory but %s", err, wipePodAdvice)
 	}
 	return err
 }

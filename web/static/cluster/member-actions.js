@@ -53,9 +53,9 @@ export function repairDialog(app, id, onDone) {
   const dialog = openDialog({ title: `Repair ${name}`, buttons: [], body: [h("ol", { class: "steps" },
     step("Restart it", `Start the service, container or pod of ${name} with its data directory, and it catches up by itself. If it is running, check its log and the network.`),
     step("Replace it if its data is lost",
-      "Start it with an empty data directory and its usual variables, but add ", code("HOLT_REPLACE=true"),
+      "If the other voters have a quorum, start it with an empty data directory and its usual variables, but add ", code("HOLT_REPLACE=true"),
       " and the URL of a running member in ", code("HOLT_JOIN"), ". ",
-      "With the Helm chart, delete its volume claim and its pod instead. The other voters must have a quorum."),
+      "With the Helm chart, delete its volume claim and its pod instead, but only if that volume is lost and the other voters have a quorum."),
     step("Remove it only if it is no longer needed", "With the Helm chart, use ", code("helm upgrade"), " instead. ", button(`Remove ${name}…`, remove)))] })
 }
 
