@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"holt/httpapi/wire"
@@ -43,6 +42,7 @@ var (
 // stream presents a series of connections to different members as one watch.
 type stream struct {
 	*Client
+	connectionState
 	lease    *sessionRef // the session whose timeout applies; nil if there is none
 	q        *call
 	once     bool
@@ -58,7 +58,6 @@ type stream struct {
 	partial       bool          // whether State messages are in progress and their Open has not arrived
 	repositioning bool          // whether that Open replaces last
 	owesState     bool          // whether the caller has received a Reset, but not the whole state after it
-	hasLeader     atomic.Bool   // whether the current connection's latest Open or Bookmark named a leader
 	retry         time.Duration // the pause that the server requested
 	heard         bool          // whether the current connection has delivered a message
 	wasCurrent    bool          // whether the current connection has ever named a leader
@@ -86,6 +85,7 @@ func (s *stream) run(ctx context.Context) {
 		s.heard = false
 		s.wasCurrent = false
 		s.hasLeader.Store(false)
+		s.waiting.Store(nil)
 		err := s.connectWithLogin(ctx, endpoint)
 		if s.wasCurrent || s.heard && s.partial { // A state comes before the name of the leader.
 			lastCurrent, warned = time.Now(), false
@@ -166,6 +166,9 @@ func (s *stream) contextError(ctx context.Context, cause *Error) *Error {
 	err := noResponseError(s.q, "", false, ctx.Err())
 	if cause != nil {
 		return err.withLastError(cause)
+	}
+	if waiting := s.waitingError(); waiting != nil {
+		return err.withCause(waiting)
 	}
 	return err
 }

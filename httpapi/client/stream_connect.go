@@ -3,8 +3,10 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"mime"
@@ -145,7 +147,7 @@ func (s *stream) newSSEClient(endpoint string, abort context.CancelCauseFunc) *s
 	maps.Copy(lib.Headers, s.q.header)
 	own := *s.q.identity.http
 	own.Timeout = 0 // A stream has no overall time limit.
-	own.Transport = &idleTimeoutTransport{next: own.Transport, headerTimeout: s.timeout / 2, abort: abort, hasLeader: &s.hasLeader}
+	own.Transport = &idleTimeoutTransport{next: own.Transport, headerTimeout: s.timeout / 2, abort: abort, state: &s.connectionState}
 	lib.Connection = &own
 	lib.ResponseValidator = func(_ *sse.Client, res *http.Response) error {
 		s.nextLineage = res.Header.Get(lineageHeader)
@@ -176,12 +178,41 @@ type noReconnect struct{}
 func (noReconnect) NextBackOff() time.Duration { return -1 }
 func (noReconnect) Reset()                     {}
 
+// connectionState is what the member has said about itself on the current connection.
+type connectionState struct {
+	hasLeader atomic.Bool            // whether the latest Open or Bookmark named a leader
+	waiting   atomic.Pointer[string] // the latest line, if it is a comment that says what the stream waits for
+}
+
+// maxWaitingBytes bounds the end of the input in which noteWaiting looks for a comment.
+const maxWaitingBytes = 128
+
+// noteWaiting examines the input that has just been read.
+func (c *connectionState) noteWaiting(input []byte) {
+	end := bytes.TrimRight(input[max(0, len(input)-maxWaitingBytes):], "\n")
+	switch line := end[bytes.LastIndexByte(end, '\n')+1:]; {
+	case len(end) == 0:
+	case bytes.HasPrefix(line, []byte(": waiting ")):
+		c.waiting.Store(new(string(line[len(": "):])))
+	default:
+		c.waiting.Store(nil)
+	}
+}
+
+// waitingError returns the reason why the member has sent nothing more, or nil if it has given none.
+func (c *connectionState) waitingError() error {
+	if reason := c.waiting.Load(); reason != nil {
+		return fmt.Errorf("the member last reported %q", *reason)
+	}
+	return nil
+}
+
 // idleTimeoutTransport aborts a stream whose response headers or body stall.
 type idleTimeoutTransport struct {
 	next          http.RoundTripper
 	headerTimeout time.Duration // time limit for the response headers
 	abort         context.CancelCauseFunc
-	hasLeader     *atomic.Bool
+	state         *connectionState
 }
 
 func (t *idleTimeoutTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -189,7 +220,7 @@ func (t *idleTimeoutTransport) RoundTrip(r *http.Request) (*http.Response, error
 	defer timer.Stop()
 	res, err := t.next.RoundTrip(r)
 	if err == nil && res.StatusCode == http.StatusOK {
-		res.Body = &streamBody{ReadCloser: res.Body, abort: t.abort, hasLeader: t.hasLeader}
+		res.Body = &streamBody{ReadCloser: res.Body, abort: t.abort, connectionState: t.state}
 	}
 	return res, err
 }
@@ -198,10 +229,10 @@ func (t *idleTimeoutTransport) RoundTrip(r *http.Request) (*http.Response, error
 // library would deliver an incomplete last message as if it were complete.
 type streamBody struct {
 	io.ReadCloser
-	abort     context.CancelCauseFunc
-	hasLeader *atomic.Bool
-	mark      *bytes.Reader // the unread part of the marker; nil until the body has ended
-	err       error         // the error that ended the body
+	*connectionState
+	abort context.CancelCauseFunc
+	mark  *bytes.Reader // the unread part of the marker; nil until the body has ended
+	err   error         // the error that ended the body
 }
 
 // readToLineEnd reads until p contains a newline or is full. The library searches the whole incomplete message after
@@ -211,7 +242,7 @@ func (b *streamBody) readToLineEnd(p []byte) (n int, err error) {
 		timer := time.AfterFunc(streamIdleTimeout, func() { b.abort(errStreamIdle) })
 		early := time.AfterFunc(leaderlessIdleTimeout, func() {
 			if !b.hasLeader.Load() {
-				b.abort(errLeaderless)
+				b.abort(cmp.Or(b.waitingError(), errLeaderless))
 			}
 		})
 		more, err := b.ReadCloser.Read(p[n:])
@@ -227,6 +258,7 @@ func (b *streamBody) readToLineEnd(p []byte) (n int, err error) {
 func (b *streamBody) Read(p []byte) (int, error) {
 	if b.mark == nil {
 		n, err := b.readToLineEnd(p)
+		b.noteWaiting(p[:n])
 		if err == nil {
 			return n, nil
 		}

@@ -212,6 +212,27 @@ func TestWatchNoticesSilence(t *testing.T) {
 	})
 }
 
+// A watch that never opens names what its member was waiting for, whether the member falls silent or the caller gives up.
+func TestAWatchThatKeepsWaitingNamesTheCause(t *testing.T) {
+	const reason = "waiting for a turn to send the current state"
+	for name, comments := range map[string]int{"silent member": 1, "deadline": 60} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := &network{}
+				n.answer = func(_ string, r *http.Request) (*http.Response, error) {
+					return streamOf(r, append(slices.Repeat([]any{": " + reason + "\n", 2 * time.Second}, comments), hang{})...)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				_, err := listen(ctx, watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 1)
+				if err == nil || !strings.Contains(err.Error(), reason) || strings.Contains(err.Error(), "leader") {
+					t.Errorf("Watch() failed with %v, want an error that says %q and blames no leader", err, reason)
+				}
+			})
+		})
+	}
+}
+
 // The watch leaves a member that sends no response headers for 5s.
 func TestWatchNoticesAMemberThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
