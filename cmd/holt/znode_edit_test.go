@@ -9,7 +9,7 @@ import (
 )
 
 // holt edit writes only if the editor has changed the file and no other client has changed the znode. It drops a final
-// newline that the editor added. After a conflict or a failed editor, it keeps the draft and prints its name.
+// newline that the editor added. After a conflict, a denial or a failed editor, it keeps the draft and prints its name.
 func TestEditWritesWithCompareAndSwap(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -25,6 +25,7 @@ func TestEditWritesWithCompareAndSwap(t *testing.T) {
 		{"a deleted file", "old", `rm "$1"`, cli.ExitFailed, "old", ""},
 		{"a concurrent write", "old", `holt set /a.json theirs; echo mine >"$1"`, cli.ExitPrecondition, "theirs", "mine\n"},
 		{"a recreated znode", "old", `holt rm /a.json; holt set /a.json theirs; echo mine >"$1"`, cli.ExitPrecondition, "theirs", "mine\n"},
+		{"a denied write", "old", `holt acl set /a.json world:anyone:r; echo mine >"$1"`, cli.ExitRefused, "old", "mine\n"},
 		{"a failed editor", "old", `echo mine >"$1"; exit 1`, cli.ExitFailed, "old", "mine\n"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

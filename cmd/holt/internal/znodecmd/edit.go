@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"strings"
 	"sync"
 
 	"holt/cmd/holt/internal/cli"
@@ -101,7 +102,12 @@ func readDraft(file string, original []byte, con *cli.Console) ([]byte, error) {
 func withDraft(err error, file string) error {
 	kept := "your changes are in " + file
 	if failed, ok := errors.AsType[*client.Error](err); ok {
-		failed.Problem.Detail = cmp.Or(failed.Problem.Detail, failed.Problem.Title) + "; " + kept
+		// The advice for HTTP clients is not printed, so the name of the file must precede it.
+		detail, advice, hasAdvice := strings.Cut(failed.Problem.Detail, wire.HTTPAdvice)
+		failed.Problem.Detail = cmp.Or(detail, failed.Problem.Title) + "; " + kept
+		if hasAdvice {
+			failed.Problem.Detail += wire.HTTPAdvice + advice
+		}
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, kept)
