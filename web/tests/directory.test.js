@@ -159,6 +159,17 @@ test("sorting by size reads all rows in one request, and keeps them sorted as th
   assert.deepEqual(names(0, 2), [name(0), name(1)])
 })
 
+test("a directory gets its rows if the position of one is requested right after it is sorted", async (t) => {
+  const { store, names, pass } = setUp(t, 2)
+  store.open("/d")
+  await pass()
+  store.sortBy("/d", { by: "sequence", descending: false })
+  store.directory("/d").indexOf(name(1))
+  await settle()
+  await pass()
+  assert.deepEqual(names(0, 2), [name(0), name(1)])
+})
+
 test("the sequence order sorts names by their trailing number", async (t) => {
   const { tree, store, names, pass } = setUp(t, 0)
   for (const n of ["b-0000000002", "a-0000000010", "c-0000000001", "none"]) tree.create(`/d/${n}`)

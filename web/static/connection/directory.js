@@ -198,9 +198,14 @@ export class Dir {
     this.timer ||= setTimeout(() => this.round(), Math.max(0, this.nextRoundAt - Date.now()))
   }
 
+  /** Reports whether the directory needs its first page. Drawing requests only the pages in the order of names. */
+  needsFirstPage() {
+    return this.status !== "ready" || this.zxid < this.eventZxid || (this.pageSize !== PAGE && !this.pages.size)
+  }
+
   /** Reports whether anything needs to be read. */
   needsRead() {
-    return this.status !== "gone" && (this.status !== "ready" || this.zxid < this.eventZxid || this.changed.size > 0 || this.stalePages().length > 0)
+    return this.status !== "gone" && (this.needsFirstPage() || this.changed.size > 0 || this.stalePages().length > 0)
   }
 
   /** Reads the stale pages that are visible and evicts the stale pages that are not. */
@@ -215,7 +220,7 @@ export class Dir {
       for (const k of pages) if (!seen.has(k) && this.pageSize === PAGE) pages.delete(k), this.store.drop(this, k)
       const names = known()
       if (names.length > MAX_SINGLE_READS) for (const name of names) pages.add(this.page(name))
-      if (!pages.size && (this.zxid < this.eventZxid || this.status !== "ready")) pages.add(0)
+      if (!pages.size && this.needsFirstPage()) pages.add(0)
       if (pages.size) await this.load([...pages])
       for (const name of this.changed.keys()) if (!this.rows.has(name) && this.reads < 2) this.changed.delete(name)
       await this.reread(known().slice(0, MAX_SINGLE_READS))
