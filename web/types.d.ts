@@ -32,6 +32,17 @@ interface RequestOptions {
   timeout?: number // in ms; the default is 15,000
 }
 
+/** The writes that one click or key press has asked for. Only act in widgets/plan.js creates one. */
+interface Action {
+  signal: AbortSignal // aborted by Cancel, after which nothing is sent
+  onRetry(problem: import("./static/connection/problems.js").Problem): void
+  unresolved?: Map<string, string> // the key of the last write if its outcome is unknown; shared by a dialog's actions
+  mayBeApplied: boolean // whether an attempt is in flight or has an unknown outcome
+  hasWritten: boolean // whether any write has succeeded
+}
+
+interface WriteOptions extends RequestOptions { action: Action }
+
 interface ApiResponse {
   status: number
   headers: Headers
@@ -236,7 +247,8 @@ interface Subtree {
   previewImport(lines: TreeLine[], move: PathToPath, there: TreeLine[], replace: boolean): ImportPreview[]
   createOps(lines: TreeLine[], move: PathToPath): { op: string; path: string; mode: Mode; data: string; encoding: string; ttl_ms?: number }[]
   splitEphemerals(lines: TreeLine[], owner: string): { kept: TreeLine[]; lost: TreeLine[] } // owner is "" if there is no session
-  restoreCounters(app: App, lines: TreeLine[], to: string): Promise<void> // to is the new path of the first line
+  // to is the new path of the first line.
+  restoreCounters(app: App, action: Action, lines: TreeLine[], to: string): Promise<void>
   copyTransaction(lines: TreeLine[], from: string, to: string, moves: boolean, parents: boolean): { ops: any[] }
   commonAncestor(paths: string[]): string
 }

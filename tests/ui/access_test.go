@@ -256,3 +256,49 @@ func TestAccessOffersANewPolicyOnceTheUserMaySetOne(t *testing.T) {
 	send(t, s.Member, "root", "PUT", "/v1/policies/app", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`)
 	p.Find("button", "New policy")
 }
+
+// Editing a user adds and removes only the groups that were edited, and keeps the changes of another administrator.
+func TestEditingAUserKeepsAConcurrentChangeOfItsGroups(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	send(t, m, "root", "PUT", "/v1/users/bob", `{"groups":["dev","qa","superusers"]}`)
+	p := chromium.Open(t, m.URL+"/ui/#/access", Options{})
+	signInAs(p, "root")
+	p.Click("button", "Edit user bob")
+	p.Fill("Groups", "dev, superusers, ops")
+	send(t, m, "root", "PUT", "/v1/users/bob", `{"groups":["dev","pay","qa"]}`)
+	p.Within("dialog", "Edit a user").Click("button", "Save")
+	p.See("User bob was saved.", "dev, ops, pay")
+	p.NotSee("pay, qa", "pay, superusers")
+}
+
+// If a request to create a token reaches the member twice, as when a browser repeats it on a new connection, the dialog
+// names the second token.
+func TestATokenThatWasCreatedTwiceIsReported(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	send(t, m, "root", "PUT", "/v1/users/bob", `{}`)
+	p := chromium.Open(t, m.URL+"/ui/#/access", Options{})
+	signInAs(p, "root")
+	p.Click("button", "Tokens of bob")
+	p.See("This user has no tokens.")
+	send(t, m, "root", "POST", "/v1/users/bob/tokens", `{"name":"deploy"}`)
+	p.Fill("Token name", "deploy")
+	p.Click("button", "Create token")
+	p.See("Copy the token now.", "The browser may have sent the request twice.")
+}
+
+// A value disappears once an ACL closes its znode, although that fires no watch.
+func TestAValueIsHiddenOnceAnACLClosesIt(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/password", "hunter2")
+	p := s.open("/password", Options{})
+	p.See("hunter2", "Live")
+	s.send("PUT", "/v1/acl/password", `{"acl":[{"scheme":"ip","id":"127.0.0.12","perms":"cdrwa"}]}`)
+	p.See("You have no permission to read this znode.")
+	p.NotSee("hunter2")
+}

@@ -35,7 +35,7 @@ func TestTheUIWorksWithOnlyAKeyboard(t *testing.T) {
 	p.Press("Control+s")
 	p.Find("dialog", "Save changes?")
 	p.Press("Enter")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != "by keyboard" {
 		t.Errorf("/app/config/motd has the data %q, want %q", body, "by keyboard")
 	}

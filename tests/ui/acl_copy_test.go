@@ -165,7 +165,7 @@ func TestRecreatingADeletedZnodeKeepsItsACL(t *testing.T) {
 	p.Fill("Data of /team/key", "hunter3")
 	v.delete("/team/key")
 	p.Click("button", "Create it again")
-	p.See("Saved: version 0.")
+	p.See("Saved: version 0 of ")
 	v.expect(http.StatusForbidden, "/team/key")
 
 	// bob can read the znode but not the hashes in its ACL.
@@ -227,8 +227,8 @@ func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 		d := p.Within("dialog", action+" a znode")
 		d.See("The ACL of /team/key cannot be copied")
 		d.Fill("New path", "/leak")
-		d.Click("button", action)
-		d.See("see the error above")
+		p.Press("Enter")
+		d.See("There is nothing to apply.")
 		d.Click("button", "Cancel")
 	}
 	v.expect(http.StatusNotFound, "/leak")

@@ -115,7 +115,7 @@ func TestLeavingUnsavedTextAlwaysAsks(t *testing.T) {
 	}
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	if got := p.Asked(asked); len(got) != asked {
 		t.Errorf("the browser asked %d times, want %d: %s", len(got), asked, strings.Join(got, "\n"))
 	}

@@ -34,7 +34,7 @@ func TestDataIsEdited(t *testing.T) {
 	p.Press("Control+s")
 	saveDialog.See("Replaces version 0", `"a": 1`, `"a": 2`)
 	saveDialog.Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	p.Gone("textbox", "Data of /config")
 	p.Find("button", "Edit")
 	if _, _, body := m.Get("/v1/znodes/config"); strings.Join(strings.Fields(body), "") != `{"a":2,"b":[true]}` {
@@ -83,7 +83,7 @@ func TestConcurrentEditsAreMerged(t *testing.T) {
 	bob.Fill("Data of /config", "one\ntwo\nthree\nfour\nFIVE\n")
 	ann.Press("Control+s")
 	ann.Within("dialog", "Save changes?").Click("button", "Save")
-	ann.See("Saved: version 1.")
+	ann.See("Saved: version 1 of ")
 
 	bob.See("Someone else saved version 1")
 	bob.Click("button", "Compare")
@@ -96,7 +96,7 @@ func TestConcurrentEditsAreMerged(t *testing.T) {
 	saveDialog := bob.Within("dialog", "Save changes?")
 	saveDialog.See("Replaces version 1")
 	saveDialog.Click("button", "Save")
-	bob.See("Saved: version 2.")
+	bob.See("Saved: version 2 of ")
 	ann.See("FIVE")
 }
 
@@ -125,7 +125,7 @@ func TestAConflictIsResolved(t *testing.T) {
 	p.Value("Data of /config", "mine\ntheirs\ntwo\n")
 	p.Press("Control+s")
 	saveDialog.Click("button", "Save")
-	p.See("Saved: version 2.")
+	p.See("Saved: version 2 of ")
 
 	// "Take theirs" discards the local changes.
 	p.Click("button", "Edit")
@@ -155,7 +155,7 @@ func TestDeletedWhileEdited(t *testing.T) {
 	}
 	p.See("This znode was deleted while you were editing.")
 	p.Click("button", "Create it again")
-	p.See("Saved: version 0.")
+	p.See("Saved: version 0 of ")
 	if _, _, body := m.Get("/v1/znodes/config"); body != "new" {
 		t.Errorf("/config has the data %q, want %q", body, "new")
 	}
@@ -186,7 +186,7 @@ func TestRecreatingKeepsTheTTLAndLaterTyping(t *testing.T) {
 	p.Fill("Data of /lease", "newer")
 	b.forwardAll()
 	close(release)
-	p.See("Saved: version 0.", "lease persistent with ttl TTL 1 h")
+	p.See("Saved: version 0 of ", "lease persistent with ttl TTL 1 h")
 	p.Value("Data of /lease", "newer")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").See("Replaces version 0", "new", "newer")

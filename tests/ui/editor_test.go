@@ -65,7 +65,7 @@ func TestTheCodeEditor(t *testing.T) {
 	}`)
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	if _, _, body := m.Get("/v1/znodes/web.json"); body != now {
 		t.Errorf("/web.json has the data %q, want %q", body, now)
 	}
@@ -88,7 +88,7 @@ func TestTheEditorFallsBackToATextArea(t *testing.T) {
 	p.Fill("Data of /one", "plain")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 }
 
 func TestTheEditorAcceptsValidYAMLAndLocatesASyntaxError(t *testing.T) {

@@ -138,7 +138,7 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	p.Value("Data of /app/one", "typed before it died")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	put(t, other, "/app/later", "")
 	p.Focused("button", "Edit")
 	toTree(p)

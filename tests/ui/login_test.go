@@ -133,9 +133,7 @@ func TestThePageFollowsTheUser(t *testing.T) {
 	moreAction(p, "Bookmark")
 	moreAction(p, "Notify me")
 	switchUser := func(from, to string) {
-		p.Click("button", from)
-		p.Within("dialog", "You are signed in").See("Everyone") // The identities move the buttons when they arrive.
-		p.Click("button", "Sign out")
+		signOut(p, from)
 		signInAs(p, to)
 		p.Press("Control+k")
 	}
@@ -226,4 +224,102 @@ func TestAnOpenClusterRejectsATokenFromAProxy(t *testing.T) {
 	p.See("A login from a proxy was rejected", "this member accepts no JWTs")
 	p.NotSee("requires a login")
 	checkAppearance(p, "a rejected token of a proxy")
+}
+
+// signOut signs the user out in the login dialog.
+func signOut(p *Page, user string) {
+	p.t.Helper()
+	p.Within("banner", "").Click("button", user)
+	p.Within("dialog", "You are signed in").Click("button", "Sign out")
+}
+
+// wantNoTrace checks that a text is nowhere in the document, not even in a hidden part.
+func wantNoTrace(p *Page, text string) {
+	p.t.Helper()
+	if Eval[bool](p, "document.documentElement.textContent.includes("+quote(text)+")") {
+		p.t.Errorf("the page contains %q, want nothing of the previous user", text)
+	}
+}
+
+// Signing out asks about unsaved text. Afterwards, neither that text, nor the page's session, nor the events of a paused
+// view remain.
+func TestNothingOfAUserRemainsAfterSigningOut(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	send(t, s.Member, "root", "PUT", "/v1/users/bob", `{"password":"secret-of-bob"}`)
+	s.put("/app/password", "hunter2")
+	p := s.open("/app", Options{})
+	p.Click("button", "Create child")
+	p.Fill("Name", "alive")
+	p.Choose("Mode", "ephemeral")
+	p.Within("dialog", "Create a znode").Click("button", "Create")
+	p.See("/app/alive created.")
+	p.Go(s.URL + "/ui/#/events")
+	p.See("hunter2")
+	p.Click("button", "Pause")
+	p.Go(s.URL + "/ui/#/tree/app/password")
+	p.Click("button", "Edit")
+	p.Fill("Data of /app/password", "unsaved")
+
+	p.Answer(false)
+	signOut(p, "ann")
+	if asked := p.Asked(1)[0]; !strings.Contains(asked, "/app/password are not saved") {
+		t.Errorf("the question is %q, want one about the unsaved text", asked)
+	}
+	p.Press("Escape")
+	p.Value("Data of /app/password", "unsaved")
+
+	p.Answer(true)
+	signOut(p, "ann")
+	p.See("This cluster requires a login")
+	wantNoTrace(p, "unsaved")
+	harness.Eventually(t, Patience, "the page's session has ended", func() bool {
+		return !strings.Contains(s.send("GET", "/v1/children/app", ""), "alive")
+	})
+	signInAs(p, "bob")
+	p.Go(s.URL + "/ui/#/events")
+	p.See("There is nothing that you may read")
+	wantNoTrace(p, "hunter2")
+}
+
+// A page that returns from the browser's back/forward cache is signed out if a later page of its tab has signed out. The
+// test sends the event itself, because a browser may evict a page from that cache at any time.
+func TestARestoredPageTakesTheLoginOfItsTab(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/password", "hunter2")
+	p := s.open("/app", Options{})
+	const restore = `dispatchEvent(new PageTransitionEvent("pageshow", {persisted: true}))`
+	typeValue(p, "/app/password", "unsaved")
+	Eval[bool](p, restore)
+	p.Value("Value of /app/password", "unsaved")
+	Eval[bool](p, "sessionStorage.clear(), "+restore)
+	p.See("This cluster requires a login")
+	wantNoTrace(p, "hunter2")
+}
+
+func TestTheLoginDialogsButtonsStayInPlace(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := securedSite(t)
+	b := startProxy(t, s.Member)
+	p := chromium.Open(t, b.URL+"/ui/#/sessions", Options{})
+	signInAs(p, "ann")
+	p.See("Live")
+	release := make(chan struct{})
+	b.intercept(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		if r.URL.Path == "/v1/whoami" {
+			<-release
+		}
+		return false
+	})
+	p.Click("button", "ann")
+	const top = "function() { return this.getBoundingClientRect().top }"
+	before := Of[float64](p, "button", "Sign out", top)
+	close(release)
+	p.See("Group pay")
+	if after := Of[float64](p, "button", "Sign out", top); after != before {
+		t.Errorf("the identities moved the button Sign out from %v to %v px, want it to stay", before, after)
+	}
 }

@@ -100,7 +100,7 @@ func TestEditingGzipDataAndUploadingFiles(t *testing.T) {
 	p.Press("Control+s")
 	d := p.Within("dialog", "Save changes?")
 	d.Click("button", "Save")
-	p.See("Saved: version 1.", `"still"`)
+	p.See("Saved: version 1 of ", `"still"`)
 	_, _, body := m.Get("/v1/znodes/app/config/bundle")
 	z, err := gzip.NewReader(strings.NewReader(body))
 	if err != nil {

@@ -38,7 +38,7 @@ func TestTheUIWorksBehindAPathPrefix(t *testing.T) {
 	p.Fill("Data of /hello", "mine")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	put(t, m, "/hello", "theirs")
 	p.See("theirs")
 	moreAction(p, "Export")

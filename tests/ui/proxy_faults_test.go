@@ -172,7 +172,7 @@ func TestASaveIsRetriedAfterLostResponses(t *testing.T) {
 	p.Fill("Data of /config", "new")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	p.Gone("textbox", "Data of /config")
 	if n.Load() != 4 {
 		t.Errorf("the write was sent %d times, want 4", n.Load())

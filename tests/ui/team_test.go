@@ -150,7 +150,7 @@ func TestATeamEditsDeletesUndoesAndImportsAtTheRootOfItsSubtree(t *testing.T) {
 	p.Fill("Data of /teams/pay", "edited")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
-	p.See("Saved: version 2.")
+	p.See("Saved: version 2 of ")
 
 	p.Click("button", "Delete")
 	d := p.Within("dialog", "Delete a znode")

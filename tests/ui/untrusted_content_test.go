@@ -192,7 +192,7 @@ func TestALongLine(t *testing.T) {
 	d := p.Within("dialog", "Save changes?")
 	d.See("Replaces version 0")
 	d.Click("button", "Save")
-	p.See("Saved: version 1.")
+	p.See("Saved: version 1 of ")
 	checkNothingExecuted(p)
 }
 

@@ -5,13 +5,13 @@ import { settings as makeSettings } from "./shell/settings.js"
 import { Router, link } from "./shell/route.js"
 import { makeShell } from "./shell/shell.js"
 import { asProblem, moduleLoadError, problemBox } from "./connection/problems.js"
-import { outdateDialogs } from "./widgets/dialog.js"
+import { openDialogs, outdateDialogs } from "./widgets/dialog.js"
 import { fill, h } from "./widgets/dom.js"
 import { serverUrl, visible, visiblePath } from "./connection/path.js"
 import { Live } from "./connection/live.js"
 import { Store } from "./connection/store.js"
 import { statusIndicator } from "./shell/status-indicator.js"
-import { dropInvalidLogin, isForeignLogin, savedLogin } from "./connection/login.js"
+import { dropInvalidLogin, isForeignLogin, resumeLogin, savedLogin } from "./connection/login.js"
 import { loginButton, openLogin, signInView } from "./shell/login-button.js"
 import { stopNotifications } from "./shell/notify.js"
 import { discardUndoCopies } from "./tree/actions/undo.js"
@@ -92,6 +92,12 @@ async function start() {
     stopNotifications()
     discardUndoCopies(app)
     shell.clearToasts()
+    for (const dialog of openDialogs) dialog.close()
+    api.endTurn()
+    app.unsaved = undefined
+  })
+  addEventListener("pageshow", (e) => {
+    if (e.persisted) resumeLogin(app)
   })
   // Otherwise the browser would navigate to a file that is dropped outside a file input.
   for (const kind of ["dragover", "drop"]) {
@@ -159,14 +165,17 @@ function showViews(app, shell) {
     }
   }
   // A new view shows nothing that the previous user has read.
-  const discardView = () => {
-    if (!app.route.unsavedWork()) section = ""
+  function discardView() {
+    view?.close()
+    view = null
+    section = ""
+    fill(shell.main)
   }
   addEventListener("holt-user-left", discardView)
   addEventListener("holt-login", () => {
     signedOutToast?.close()
     if (api.login) needsLogin = false
-    else discardView()
+    else if (!app.route.unsavedWork()) discardView()
     redraw()
   })
   redraw()

@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { Api } from "../static/connection/api.js"
 import { errorMessage } from "../static/connection/problems.js"
-import "./polyfills.js"
+import { gate, newAction, settle } from "./fake-app.js"
 import { Clock } from "./fake-clock.js"
 
 const holtHeaders = { "Holt-Zxid": "7", "Content-Type": "application/json" }
@@ -26,7 +26,7 @@ function server(t, ...responses) {
 test("a write is retried with the same idempotency key if its response is lost, truncated or from a proxy", async (t) => {
   const sent = server(t, networkError, proxyPage, truncatedResponse, () => new Response("<h1>502</h1>", { status: 502 }), () => new Response('{"stat":{"version":3}}', { headers: { ...holtHeaders, ETag: 'W/"3.9"' } }))
   const api = new Api()
-  const response = await api.write("PUT", "/v1/znodes/a", { body: "x" })
+  const response = await api.write("PUT", "/v1/znodes/a", { action: newAction(), body: "x" })
   assert.deepEqual(await response.json(), { stat: { version: 3 } })
   assert.equal(response.etag, '"3.9"') // If-Match needs the strong form.
   assert.equal(sent.length, 5, `the number of attempts is ${sent.length}, want 5`)
@@ -44,7 +44,7 @@ test("a write has an unknown outcome unless a response proves that no attempt wa
     ["outcome_unknown", networkError, () => new Response("no", { status: 403 })],
   ].entries()) {
     server(t, ...responses)
-    await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { body: "x" }),
+    await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { action: newAction(), body: "x" }),
       (err) => err.code === code || assert.fail(`case ${i}: the write failed with ${err.code}, want ${code}`),
       `case ${i}: the write succeeded, want ${code}`)
     t.mock.restoreAll()
@@ -54,7 +54,7 @@ test("a write has an unknown outcome unless a response proves that no attempt wa
 test("a write that is aborted in flight has an unknown outcome", async (t) => {
   const stop = new AbortController()
   t.mock.method(globalThis, "fetch", () => new Promise((_, reject) => stop.signal.addEventListener("abort", () => reject(stop.signal.reason))))
-  const write = new Api().write("PUT", "/v1/tree/a", { body: "x", signal: stop.signal })
+  const write = new Api().write("PUT", "/v1/tree/a", { action: newAction(), body: "x", signal: stop.signal })
   stop.abort()
   await assert.rejects(write, { code: "outcome_unknown" })
 })
@@ -78,7 +78,8 @@ test("a response without Holt-Zxid comes from a proxy, so the server counts as u
 test("a write without an idempotency key is sent once, and a lost response is an unknown outcome", async (t) => {
   let requests = 0
   t.mock.method(globalThis, "fetch", async () => { requests++; throw new TypeError("the connection was reset") })
-  await assert.rejects(new Api().writeOnce("POST", "/v1/users/ann/tokens"), { code: "outcome_unknown" })
+  const write = new Api().writeOnce("POST", "/v1/users/ann/tokens", { action: newAction() })
+  await assert.rejects(write, { code: "outcome_unknown" })
   assert.equal(requests, 1, `the number of requests is ${requests}, want 1`)
 })
 
@@ -87,7 +88,7 @@ test("a redirected write has an unknown outcome, and the next one is not sent un
   const success = () => new Response("{}", { headers: holtHeaders })
   const sent = server(t, redirect, redirect, redirect, success)
   const api = new Api()
-  const write = () => api.write("PUT", api.url("/v1/znodes", "/a"))
+  const write = () => api.write("PUT", api.url("/v1/znodes", "/a"), { action: newAction() })
   await assert.rejects(write(),
     (err) => err.code === "outcome_unknown" && errorMessage(err).includes("proxy") ||
       assert.fail(`the write failed with ${err.code}: "${errorMessage(err)}", want outcome_unknown and "proxy"`),
@@ -95,4 +96,55 @@ test("a redirected write has an unknown outcome, and the next one is not sent un
   await assert.rejects(write(), { code: "proxy_login" })
   await write()
   assert.deepEqual(sent.map((request) => request.method), ["PUT", "GET", "GET", "GET", "PUT"])
+})
+
+test("a cancelled write is not retried, and has an unknown outcome only if it may have been applied", async (t) => {
+  for (const [response, code] of [[errorResponse("no_leader", 503), "cancelled"], [networkError, "outcome_unknown"]]) {
+    const sent = server(t, response)
+    const stop = new AbortController()
+    const action = { ...newAction(stop.signal), onRetry: () => stop.abort() }
+    await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { action }), { code })
+    assert.equal(sent.length, 1, `the number of attempts is ${sent.length}, want 1`)
+    t.mock.restoreAll()
+  }
+})
+
+test("a write is not retried with another login", async (t) => {
+  const sent = server(t, networkError)
+  const api = new Api()
+  const action = { ...newAction(), onRetry: () => { api.login = "Basic Ym9iOg==" } }
+  await assert.rejects(api.write("PUT", "/v1/znodes/a", { action }), { code: "outcome_unknown" })
+  assert.equal(sent.length, 1, `the number of attempts is ${sent.length}, want 1`)
+})
+
+test("a repeated write keeps its idempotency key only while it is equal and unresolved", async (t) => {
+  let isDown = true
+  const sent = server(t, () => (isDown ? networkError() : new Response("{}", { headers: holtHeaders })))
+  const api = new Api()
+  const action = newAction()
+  async function keyOf(json) {
+    await api.write("PUT", "/v1/acl/a", { action, json }).catch(() => {})
+    return sent.at(-1).key
+  }
+  const other = await keyOf("other")
+  const unresolved = await keyOf("mine")
+  assert.notEqual(unresolved, other)
+  isDown = false
+  assert.equal(await keyOf("mine"), unresolved)
+  assert.notEqual(await keyOf("mine"), unresolved)
+})
+
+test("a change of the user aborts the requests in flight", async (t) => {
+  const { held, open } = gate()
+  t.mock.method(globalThis, "fetch", (_, { signal }) => new Promise((resolve, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason))
+    held.then(resolve)
+  }))
+  const api = new Api()
+  const write = api.write("PUT", "/v1/znodes/a", { action: newAction() })
+  const results = Promise.allSettled([api.get("/v1/znodes", "/a"), write])
+  await settle()
+  api.endTurn()
+  open(new Response("{}", { headers: holtHeaders }))
+  assert.deepEqual((await results).map((result) => result.reason?.code), ["cancelled", "cancelled"])
 })

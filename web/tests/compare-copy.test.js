@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
 import { copyDifferences, copyObstacle } from "../static/compare/compare-copy.js"
-import { page, errorResponse, serverResponse } from "./fake-app.js"
+import { newAction, page, errorResponse, serverResponse } from "./fake-app.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const stop = new AbortController().signal
@@ -47,7 +47,7 @@ async function setUpComparison(t, znodes, b = "/b") {
   const c = new Comparison(new ClusterSource(p.app, "/a"), typeof b === "string" ? new ClusterSource(p.app, b) : b, { ephemerals: true, counters: false })
   await c.run(stop, () => {})
   const at = (path) => c.differences[c.index(path)]
-  const copy = (to, ...paths) => copyDifferences({ app: p.app, c, to, signal: stop, undone() {} }, paths.map(at))
+  const copy = (to, ...paths) => copyDifferences({ app: p.app, action: newAction(), c, to, undone() {} }, paths.map(at))
   const data = () => Object.fromEntries([...stored].map(([path, z]) => [path, z.data]))
   return Object.assign(w, { app: p.app, c, at, copy, data, set, stored, toasts, writes })
 }

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { Editor } from "../static/tree/editor/editor.js"
-import { compress } from "../static/widgets/data/gzip.js"
+import { compress, decompress } from "../static/widgets/data/gzip.js"
 import { gate, page, errorResponse, settle, serverResponse } from "./fake-app.js"
 
 const stat = (version, zxid) => ({ version, mzxid: zxid, czxid: 1, cversion: 0, ephemeral_owner: "", data_length: 1, num_children: 0 })
@@ -111,7 +111,7 @@ test("a save that succeeds after the editor was stopped shows its toast, but cal
   p.e.stop() // as the pane does
   open(znodeResponse("mine", 1, 2))
   await settle()
-  assert.deepEqual([p.closed, p.shownMessages], [[], ["Saved: version 1."]])
+  assert.deepEqual([p.closed, p.shownMessages], [[], ["Saved: version 1 of /a."]])
 })
 
 test("a save that is refused after the editor was stopped still shows its error", async (t) => {
@@ -190,7 +190,7 @@ test("two clicks on Create it again send only one write", async (t) => {
   assert.equal(writes, 1, `the number of writes after two clicks is ${writes}, want 1`)
   open(znodeResponse("mine", 0, 5))
   await settle()
-  assert.deepEqual([p.closed, p.shownMessages], [["closed"], ["Saved: version 0."]])
+  assert.deepEqual([p.closed, p.shownMessages], [["closed"], ["Saved: version 0 of /a."]])
 })
 
 // The comparison is the read that the editor's Compare button starts after a conflicting write.
@@ -223,4 +223,45 @@ test("Save as a string records the type string for a text that looks like a numb
   p.click("Save as a string")
   await settle()
   assert.deepEqual(ops.map((op) => [op.data, op.type]), [["1.11", "string"]])
+})
+
+test("a file that replaces gzip data is stored with one layer of compression", async (t) => {
+  const content = new Uint8Array(bytes("of the file"))
+  const large = new Uint8Array(9 << 20)
+  for (const [what, loaded, want] of [
+    ["plain", content, content],
+    ["gzip", await compress(content), content],
+    ["gzip that is too large to edit", await compress(large), large],
+  ]) {
+    await t.test(what, async (t) => {
+      const { held: stored, open: store } = gate()
+      const p = page(t, (_method, _url, { body }) => {
+        store(body)
+        return znodeResponse("", 1, 2)
+      })
+      const e = new Editor(p.app, "/a", () => {}, () => {})
+      await e.start({ ...snapshotOf("", 0, 1), bytes: await compress(new Uint8Array(bytes("old"))) })
+      e.fileInput.files = [file("f", loaded.buffer)]
+      await e.replace()
+      e.review()
+      p.click("Save")
+      const { bytes: got } = await decompress(await stored, 2 * large.length)
+      assert.ok(Buffer.compare(got, want) === 0, `the content has ${got.length} bytes, want ${want.length}`)
+      await settle()
+    })
+  }
+})
+
+test("Format keeps CR LF and the final newline", async (t) => {
+  const p = await startEditing(t)
+  p.e.kind = "json"
+  for (const [text, want] of [
+    ['{"a":1}', '{\n  "a": 1\n}'],
+    ['{"a":1}\n', '{\n  "a": 1\n}\n'],
+    ['{"a":\r\n1}\r\n', '{\r\n  "a": 1\r\n}\r\n'],
+  ]) {
+    p.e.area.value = text
+    p.click("Format")
+    assert.equal(p.e.area.value, want)
+  }
 })

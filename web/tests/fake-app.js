@@ -140,6 +140,11 @@ export function page(t, respond) {
       if (!e) throw new Error(`there is no ${name} in: ${body.textContent}`)
       e.attributes.type === "submit" ? e.parent.parent.fire("submit") : e.fire("click")
     },
+    /** Changes properties of the control with a label, as the user's input does. */
+    enter(label, properties) {
+      let e = Object.assign(this.control(label), properties)
+      for (; e; e = e.parent) e.fire("input")
+    },
     has: (name, within) => named(name, within).length > 0,
     /** Finds a control by its label. */
     control: (label) => body.all().find((e) => e.tag === "label" && e.textContent.trim() === label && e.attributes.for)?.parent.children[1] ||
@@ -147,6 +152,10 @@ export function page(t, respond) {
     text: () => body.textContent,
   }
 }
+
+/** Creates an action, as a click does. */
+export const newAction = (signal = new AbortController().signal) =>
+  ({ signal, onRetry() {}, unresolved: new Map(), mayBeApplied: false, hasWritten: false })
 
 /** Creates a response of the server. */
 export const serverResponse = (zxid, body, more = {}) => new Response(typeof body === "string" ? body : JSON.stringify(body), { ...more, headers: { "Holt-Zxid": String(zxid), ...more.headers } })

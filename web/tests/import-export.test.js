@@ -1,6 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { importDialog } from "../static/tree/actions/import-export.js"
+import { Clock } from "./fake-clock.js"
 import { gate, page, errorResponse, settle, serverResponse } from "./fake-app.js"
 
 const line = (path) => JSON.stringify({ path, mode: "persistent", data: "old", encoding: "utf8" }) + "\n"
@@ -18,6 +19,50 @@ async function choose(p, arrayBuffer) {
   await settle()
 }
 
+/** Changes a control, and waits for the preview that follows. */
+async function enterAndPause(t, p, label, properties) {
+  const clock = new Clock(t)
+  p.enter(label, properties)
+  clock.pass(1000)
+  await settle()
+}
+
+test("an import writes nothing between a change of an input and the new preview", async (t) => {
+  for (const [label, properties] of [
+    ["To", { value: "/prod" }],
+    ["Replace data and ACLs that differ", { checked: true }],
+  ]) {
+    await t.test(label, async (t) => {
+      const writes = []
+      const p = page(t, (method, url) => {
+        if (method === "GET") return errorResponse(5, 404, "no_node")
+        writes.push(url.pathname)
+        return serverResponse(6, { made: 1 })
+      })
+      await openImport(p, line("/at"))
+      const clock = new Clock(t)
+      p.enter(label, properties)
+      p.click("Import")
+      await settle()
+      assert.deepEqual(writes, [])
+      assert.match(p.text(), /the preview was not ready/)
+      clock.pass(1000)
+      await settle()
+      p.click("Import")
+      await settle()
+      assert.deepEqual(writes, [`/v1/tree${properties.value || "/at"}`])
+    })
+  }
+})
+
+test("an import that replaces nothing works without a preview", async (t) => {
+  const p = page(t, (method) => (method === "GET" ? errorResponse(5, 403, "no_auth") : serverResponse(6, { made: 1 })))
+  await openImport(p, line("/at"))
+  p.click("Import")
+  await settle()
+  assert.match(p.text(), /1 created/)
+})
+
 test("a running import ignores later changes of its target and options", async (t) => {
   const { held, open } = gate()
   const writes = []
@@ -27,7 +72,7 @@ test("a running import ignores later changes of its target and options", async (
     return writes.length === 1 ? held : serverResponse(7, { made: 1 })
   })
   await openImport(p, line("/x/one"), line("/x/two"))
-  p.control("To").value = "/to"
+  await enterAndPause(t, p, "To", { value: "/to" })
   p.click("Import")
   await settle()
   p.control("To").value = "/elsewhere"
@@ -45,7 +90,7 @@ test("an import replaces nothing if its preview could not be read", async (t) =>
     return serverResponse(6, { changed: 1 })
   })
   await openImport(p, line("/at"))
-  p.control("Replace data and ACLs that differ").checked = true
+  await enterAndPause(t, p, "Replace data and ACLs that differ", { checked: true })
   p.click("Import")
   await settle()
   assert.deepEqual(writes, [])

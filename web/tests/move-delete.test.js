@@ -45,6 +45,44 @@ test("a move to a path with a missing parent offers 'Create with parents', which
   assert.deepEqual(p.shownMessages, ["/a was moved to /b/c."])
 })
 
+test("a move that is cancelled in flight does not restore its counters, and says so", async (t) => {
+  const { held, open } = gate()
+  const writes = []
+  const p = page(t, (method, url) => {
+    if (method !== "GET") return writes.push(url.pathname) && held
+    return url.pathname === "/v1/limits" ? serverResponse(5, limits) : tree(url, [line("/a", "", { created: 7 })])
+  })
+  moveDialog(p.app, "/a")
+  await settle()
+  p.enter("New path", { value: "/b" })
+  p.click("Move")
+  await settle()
+  p.click("Cancel")
+  open(serverResponse(6, { results: [] }))
+  await settle()
+  assert.deepEqual(writes, ["/v1/txn"])
+  assert.match(p.shownMessages.join(), /its sequence counters were not restored.*was moved to \/b/)
+})
+
+test("a delete that is cancelled while its copy for Undo is read sends nothing", async (t) => {
+  const { held, open } = gate()
+  const deletes = []
+  const p = page(t, (method, url) => {
+    if (method === "DELETE") deletes.push(url.pathname)
+    if (url.pathname.startsWith("/v1/acl")) return held
+    const results = [{ path: "/a", stat: { ...stat, data_length: 3, cversion: 0 } }]
+    return serverResponse(5, url.pathname === "/v1/limits" ? { ...limits, tree_delete: 10 } : { results })
+  })
+  deleteDialog(p.app, ["/a"])
+  await settle()
+  p.click("Delete")
+  await settle()
+  p.click("Cancel")
+  open(serverResponse(5, {}))
+  await settle()
+  assert.deepEqual([deletes, p.text()], [[], ""])
+})
+
 test("the move and delete dialogs can retry a failed read of their subtree", async (t) => {
   for (const [what, dialog, wantText] of [["move", moveDialog, /1 znode with .* of data/], ["delete", (app, path) => deleteDialog(app, [path]), /1 znode with/]]) {
     await t.test(what, async (t) => {
@@ -80,7 +118,7 @@ test("after a refused delete, the dialog drops its old summary and refuses to de
   assert.match(p.text(), /The server is busy/)
   p.click("Delete")
   await settle()
-  assert.match(p.text(), /Cannot delete/)
+  assert.match(p.text(), /There is nothing to apply/)
   busy = false
   p.click("Try again")
   await settle()

@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { Problem } from "../static/connection/problems.js"
 import { pageSession } from "../static/connection/page-session.js"
 import { Clock } from "./fake-clock.js"
-import { gate, page as domPage, errorResponse, settle, serverResponse } from "./fake-app.js"
+import { gate, newAction, page as domPage, errorResponse, settle, serverResponse } from "./fake-app.js"
 
 const settled = () => new Promise((done) => setImmediate(done))
 
@@ -11,8 +11,9 @@ const settled = () => new Promise((done) => setImmediate(done))
 function fakePage(t, keepalive) {
   const sent = [], shownMessages = [], header = new Set()
   const element = () => ({ textContent: "", setAttribute() {}, addEventListener() {}, append() {}, remove() { header.delete(this) } })
-  const unloadListeners = []
-  Object.assign(globalThis, { window: globalThis, document: { createElement: element }, addEventListener: (name, f) => unloadListeners.push(f) })
+  const listeners = {}
+  Object.assign(globalThis, { window: globalThis, document: { createElement: element } })
+  globalThis.addEventListener = (name, f) => { listeners[name] = f }
   const clock = new Clock(t)
   t.mock.method(globalThis, "fetch", async (url, options) => { sent.push(`${options.method} ${url}${options.keepalive ? " when the page is gone" : ""}`) })
   const jsonResponse = (body) => ({ json: async () => body })
@@ -24,7 +25,8 @@ function fakePage(t, keepalive) {
     },
     shell: { tools: { append: (e) => header.add(e) }, toast: (text) => shownMessages.push(text) },
   }
-  return { app, clock, sent, shownMessages, leave: () => unloadListeners.forEach((f) => f()), header: () => [...header].map((e) => e.textContent) }
+  const leave = (event = "pagehide") => listeners[event]()
+  return { app, clock, sent, shownMessages, leave, header: () => [...header].map((e) => e.textContent) }
 }
 
 test("the page's session is opened once, renewed at the server's interval, and closed with the page", async (t) => {
@@ -51,6 +53,15 @@ test("the page's session is opened once, renewed at the server's interval, and c
   p.leave()
   assert.equal(p.sent[2], "DELETE /v1/sessions/secret when the page is gone")
   assert.deepEqual([own.id, own.owner, p.header()], ["", "", []])
+})
+
+test("the page's session is closed when its user signs out", async (t) => {
+  const p = fakePage(t, () => {})
+  const own = pageSession(p.app)
+  await own.open()
+  p.leave("holt-user-left")
+  assert.match(p.sent.at(-1), /^DELETE \/v1\/sessions\/secret/)
+  assert.deepEqual([own.id, p.header(), p.shownMessages], ["", [], []])
 })
 
 test("the header shows a failed renewal, and a toast reports an expired session", async (t) => {
@@ -97,11 +108,11 @@ test("a late response to closing one session does not end its successor", async 
   })
   new Clock(t)
   const own = pageSession(p.app)
-  await own.open()
+  await own.open(newAction())
   p.click("Session s1", p.app.shell.tools)
   p.click("Close the session")
   await settle()
-  assert.equal(await own.open(), "secret2", "open must replace the expired first session")
+  assert.equal(await own.open(newAction()), "secret2", "open must replace the expired first session")
   open(serverResponse(3, ""))
   await settle()
   assert.deepEqual([deleted, own.id, own.owner, p.has("Session s2", p.app.shell.tools)], [["/v1/sessions/secret1"], "secret2", "s2", true])

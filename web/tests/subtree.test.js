@@ -129,10 +129,10 @@ test("readTree refuses a subtree above its limits without downloading it", async
 
 test("restoreCounters writes only the znodes that have a sequence counter", async () => {
   const sent = []
-  await restoreCounters(appOf({}, sent), [line("/a")], "/b")
+  await restoreCounters(appOf({}, sent), {}, [line("/a")], "/b")
   assert.equal(sent.length, 0, `the number of writes without a counter is ${sent.length}, want 0`)
   const lines = [line("/a", "", { created: 1 }), line("/a/q", "", { created: 8 }), line("/a/r")]
-  await restoreCounters(appOf({}, sent), lines, "/b")
+  await restoreCounters(appOf({}, sent), {}, lines, "/b")
   assert.equal(`${sent[0].method} ${sent[0].url}`, "PUT /v1/tree/b")
   assert.equal(await sent[0].body.text(), await ndjson(lines.slice(0, 2)).text())
 })

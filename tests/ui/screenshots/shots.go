@@ -63,6 +63,7 @@ func shots() []shot {
 		{name: "create", url: tree, act: showCreateDialog},
 		{name: "delete", url: "#/tree/shop?" + open, act: showDeleteDialog},
 		{name: "import", url: tree, act: showImport},
+		{name: "retry", url: tree, act: showRetry},
 		{name: "palette", url: tree, act: showSearch},
 		{name: "compare", url: "#/compare?a=/shop/config&b=/staging/config", act: sees("checkout")},
 		{name: "session", url: "#/sessions", act: session},
@@ -143,6 +144,17 @@ func showDiff(it *fixture, p *ui.Page) {
 	p.Fill("Data of "+config, version(`"2s"`, `"5s"`, `["card", "invoice", "transfer"]`, `["card", "transfer"]`))
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").See("Replaces version", `"timeout": "5s"`)
+}
+
+// showRetry shows a save that is being retried, because the page's writes get no response.
+func showRetry(it *fixture, p *ui.Page) {
+	showDiff(it, p)
+	ui.Eval[bool](p, `{
+		const send = fetch
+		window.fetch = (url, options) => options.method === "PUT" ? Promise.reject(new TypeError("offline")) : send(url, options)
+	} true`)
+	p.Within("dialog", "Save changes?").Click("button", "Save")
+	p.See("Retrying…")
 }
 
 func showConflict(it *fixture, p *ui.Page) {

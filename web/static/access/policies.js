@@ -25,7 +25,8 @@ export const policyInEffect = (app, path) => app.api.get("/v1/policies", path).c
 export function policyDialog(app, path, current, onChange) {
   if (!checkWritable(app)) return
   const pathInput = input(path, { placeholder: "/teams/pay" }), editor = aclEditor(current?.acl || [], "policy")
-  async function save() {
+  /** @param {Action} action */
+  async function save(action) {
     const target = pathInput.value
     rejectIf(pathInput, pathError(target))
     const acl = editor.entries()
@@ -34,13 +35,14 @@ export function policyDialog(app, path, current, onChange) {
     const isNew = current?.path !== target
     const exists = now?.path === target
     const conflicts = isNew ? exists : !exists || !sameAcl(now.acl, current.acl)
-    if (conflicts) {
+    const isSaved = exists && sameAcl(now.acl, acl) // for example by an attempt whose response was lost
+    if (conflicts && !isSaved) {
       onChange()
       throw localError(isNew
         ? `${target} already has a policy. Close this dialog and edit that policy.`
         : "Someone else changed this policy. Close this dialog to see it.")
     }
-    await app.api.write("PUT", app.api.url("/v1/policies", target), { json: { acl } })
+    await app.api.write("PUT", app.api.url("/v1/policies", target), { action, json: { acl } })
     toastSuccess(app, `The policy of ${target} was saved.`)
     for (const dir of app.store.dirs.keys()) app.store.refresh(dir) // A change of a policy has no event.
     onChange()
@@ -59,8 +61,8 @@ async function removePolicyDialog(app, path, onChange) {
       : "No other policy covers this path. Every znode without an ACL will be open to everyone."),
     quiet("Policies below this path stay in force."),
     curlBox(curl("DELETE", url)).element],
-  buttons: [{ label: "Remove", kind: "danger", run: async () => {
-    await app.api.write("DELETE", url)
+  buttons: [{ label: "Remove", kind: "danger", run: async (action) => {
+    await app.api.write("DELETE", url, { action })
     toastSuccess(app, `The policy of ${path} was removed.`)
     onChange()
   } }] })

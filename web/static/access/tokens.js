@@ -6,7 +6,8 @@ import { button, input, pathText, progress, writeButton } from "../widgets/helpe
 import { copyText } from "../widgets/clipboard.js"
 import { cell, quiet, wideTable } from "../widgets/listing.js"
 import { visible } from "../connection/path.js"
-import { errorMessage, problemBox } from "../connection/problems.js"
+import { problemBox } from "../connection/problems.js"
+import { localError } from "../connection/subtree.js"
 import { age } from "../tree/znode/stat.js"
 
 /** The lifetimes of a new token, as values of ttl. */
@@ -22,10 +23,12 @@ export function tokensDialog(app, user, onClose) {
   const list = h("div", { class: "scroll" }, progress()), secrets = h("div")
   const name = input(""), ttl = h("select", null, lifetimes.map(([value, text]) => h("option", { value }, text)))
   const uncopied = new Set() // the IDs of the new tokens that have not been copied
+  let listed = /** @type {Token[] | null} */ (null)
 
   async function refresh() {
     try {
       const { tokens } = /** @type {{tokens: Token[]}} */ (await (await app.api.request("GET", url)).json())
+      listed = tokens
       fill(list, tokens.length ? wideTable("Tokens", ["Name", "ID", "Created", "Expires", "Actions"], tokens.map(row)) : quiet("This user has no tokens."))
     } catch (err) {
       fill(list, problemBox(err, refresh))
@@ -35,12 +38,19 @@ export function tokensDialog(app, user, onClose) {
   const row = (t) => h("tr", null, h("th", { scope: "row" }, pathText(t.name || "unnamed")), cell(h("code", null, t.id)), cell(age(Date.parse(t.created))),
     cell(t.expires ? age(Date.parse(t.expires)) : "never"), cell(writeButton("Revoke", `Revoke ${visible(t.name || t.id)}`, () => revoke(t))))
   /** @param {Token} t */
-  async function revoke(t) {
-    if (!confirm(`Revoke the token ${visible(t.name || t.id)}? Clients that use it will be disconnected within seconds.`)) return
-    await app.api.writeOnce("DELETE", `${url}/${encodeURIComponent(t.id)}`).then(() => { uncopied.delete(t.id); dialog.showError("") }, (err) => dialog.showError(errorMessage(err)))
-    await refresh()
-    name.focus()
-  }
+  const revoke = (t) => dialog.press(async (action) => {
+    const question = `Revoke the token ${visible(t.name || t.id)}? ` +
+      "Clients that use it will be disconnected within seconds."
+    if (!confirm(question)) return false
+    try {
+      await app.api.writeOnce("DELETE", `${url}/${encodeURIComponent(t.id)}`, { action })
+      uncopied.delete(t.id)
+    } finally {
+      await refresh()
+      name.focus()
+    }
+    return false
+  })
   /** @param {Token & {token: string}} t */
   function showSecret({ id, name, token }) {
     const status = h("span", { role: "status" }), copied = () => uncopied.delete(id)
@@ -52,13 +62,32 @@ export function tokensDialog(app, user, onClose) {
     secret.focus()
     secret.select()
   }
-  async function create() {
+  /** Points out a second new token with the same name. A browser repeats a request by itself if its connection is
+   * dropped, and this route accepts no idempotency key.
+   * @param {Token} created @param {Token[]} before */
+  function warnOfTwin(created, before) {
+    const known = new Set([created, ...before].map((t) => t.id))
+    const twin = listed?.find((t) => t.name === created.name && !known.has(t.id))
+    if (!twin) return
+    dialog.showError(`The token ${twin.id} is new too, and has the same name. ` +
+      "The browser may have sent the request twice. Revoke that token unless someone else created it.")
+  }
+  /** @param {Action} action */
+  async function create(action) {
+    const before = listed
+    const json = { name: name.value.trim() || undefined, ttl: ttl.value || undefined }
+    let created
+    let isShown = false
     try {
-      showSecret(await (await app.api.writeOnce("POST", url, { json: { name: name.value.trim() || undefined, ttl: ttl.value || undefined } })).json())
+      created = await (await app.api.writeOnce("POST", url, { action, json })).json()
+      isShown = !action.signal.aborted
+      showSecret(created)
       name.value = ""
     } finally {
       await refresh() // After an unknown outcome, the list shows whether a token was created.
     }
+    if (!isShown) throw localError(`The token ${created.id} was created, but its secret cannot be shown. Revoke it.`)
+    if (before) warnOfTwin(created, before)
     return false
   }
   const writable = !app.readOnly()

@@ -28,6 +28,16 @@ async function readAccounts(app) {
   }
 }
 
+/** Applies the user's edits of a list of groups to the groups that the account has now. An account has no version that
+ * a write could check, so it is read just before the write.
+ * @param {App} app @param {Account} account as the dialog showed it @param {string[]} edited */
+async function mergeGroups(app, { name, groups: shown }, edited) {
+  const response = await app.api.request("GET", userUrl(app, name) + "?consistency=linearizable")
+  const { groups: current } = /** @type {Account} */ (await response.json())
+  const kept = current.filter((group) => edited.includes(group) || !shown.includes(group))
+  return [...new Set([...kept, ...edited.filter((group) => !shown.includes(group))])]
+}
+
 /** Opens the dialog for creating an account, or for changing its password and groups.
  * @param {App} app @param {Account | null} account @param {boolean} managesAll whether the caller may change groups
  * @param {() => void} onChange */
@@ -36,7 +46,8 @@ function userDialog(app, account, managesAll, onChange) {
   const initialGroups = account?.groups.join(", ") || ""
   const name = input(account?.name || ""), groups = input(initialGroups)
   const [password, repeated] = [0, 1].map(() => input("", { type: "password", autocomplete: "new-password" }))
-  async function save() {
+  /** @param {Action} action */
+  async function save(action) {
     const user = name.value.trim(), newPassword = password.value
     rejectIf(name, !user && "Enter a user name.")
     rejectIf(name, /^\.\.?$/.test(user) && "A user name cannot be . or .., because it appears in URLs.")
@@ -44,8 +55,10 @@ function userDialog(app, account, managesAll, onChange) {
     // Only the fields that were edited are sent, so that a concurrent change of the other is kept.
     const json = { password: newPassword || undefined, groups: groups.value === initialGroups ? undefined : groups.value.split(/[\s,]+/).filter(Boolean) }
     if (account && !json.password && !json.groups) return
+    if (account && json.groups) json.groups = await mergeGroups(app, account, json.groups)
     try {
-      await app.api.writeOnce("PUT", userUrl(app, user), { json, headers: account ? { "If-Match": "*" } : { "If-None-Match": "*" } })
+      const headers = { [account ? "If-Match" : "If-None-Match"]: "*" }
+      await app.api.writeOnce("PUT", userUrl(app, user), { action, json, headers })
     } catch (err) {
       rejectIf(name, !account && [409, 412].includes(asProblem(err).status) && "A user with this name already exists.")
       throw err
@@ -66,8 +79,8 @@ function userDialog(app, account, managesAll, onChange) {
 function removeUserDialog(app, { name, tokens }, onChange) {
   openDialog({ title: "Remove a user", body: [h("p", null, "The password and ", plural(tokens, "token"), " of ", pathText(name), " will stop working within seconds. This cannot be undone."),
     quiet("ACLs and policies that name this user are not changed, so they would apply to a new user with the same name.")],
-  buttons: [{ label: "Remove", kind: "danger", run: async () => {
-    await app.api.writeOnce("DELETE", userUrl(app, name))
+  buttons: [{ label: "Remove", kind: "danger", run: async (action) => {
+    await app.api.writeOnce("DELETE", userUrl(app, name), { action })
     toastSuccess(app, `User ${name} was removed.`)
     if (name === userOf(app.api.login)) signIn(app, "")
     else onChange()

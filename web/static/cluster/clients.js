@@ -23,19 +23,20 @@ function endSessionsDialog(app, { user, address = "" }, onDone) {
   const from = input(address), name = input(""), box = curlBox()
   const url = () => app.api.url("/v1/sessions", undefined, { from: from.value.trim(), name: name.value })
   const draw = () => box.say(curl("DELETE", url()))
-  async function run() {
+  /** @param {Action} action */
+  async function run(action) {
     rejectIf(from, !from.value.trim() && "Enter an IP address or a CIDR range.")
     const target = url()
     let total = 0, remaining = 1
-    for (let i = 0; i < MAX_KILL_REQUESTS && remaining && dialog.element.isConnected; i++) {
-      const result = await (await app.api.writeOnce("DELETE", target)).json()
+    for (let i = 0; i < MAX_KILL_REQUESTS && remaining && !action.signal.aborted; i++) {
+      const result = await (await app.api.writeOnce("DELETE", target, { action })).json()
       total += result.killed
       remaining = result.remaining
     }
     toastSuccess(app, `${plural(total, "session was", "sessions were")} ended.${remaining ? ` ${count(remaining)} still match.` : ""}`, remaining ? { kind: "bad" } : {})
     onDone()
   }
-  const dialog = openDialog({ title: "End sessions", buttons: [{ label: "End sessions", kind: "danger", run }], body: [
+  openDialog({ title: "End sessions", buttons: [{ label: "End sessions", kind: "danger", run }], body: [
     h("p", null, "All sessions that were opened from this address will end. Their ephemeral znodes are deleted and their locks are released. This cannot be undone, and the client can open new sessions."),
     h("p", { class: "notice" }, user ? ["This is the latest address of ", pathText(user), ". The user's sessions from other addresses are kept. "] : "", "The sessions of other clients at this address end too."),
     h("div", { oninput: draw }, field("Address", from, "An IP address or a CIDR range."), field("Session name", name, "Optional. Only sessions with exactly this name are ended.")), box.element] })

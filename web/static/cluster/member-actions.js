@@ -7,6 +7,7 @@ import { download } from "../widgets/download.js"
 import { plural } from "../widgets/format.js"
 import { faultTolerance } from "../connection/health.js"
 import { button, checkWritable, curlBox, input, rejectIf, toastSuccess } from "../widgets/helpers.js"
+import { Preview } from "../widgets/plan.js"
 import { visible } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { localError } from "../connection/subtree.js"
@@ -25,9 +26,10 @@ function equivalent(line) {
 export function transferDialog(app, id, onDone) {
   if (!checkWritable(app)) return
   const url = app.api.url("/v1/cluster/leader"), name = visible(id)
-  async function run() {
+  /** @param {Action} action */
+  async function run(action) {
     try {
-      await app.api.writeOnce("POST", url, { json: { id } })
+      await app.api.writeOnce("POST", url, { action, json: { id } })
     } catch (err) {
       if (asProblem(err).code !== "outcome_unknown") throw err
       throw localError(`It is not known whether ${name} has taken over. ` +
@@ -81,17 +83,24 @@ async function removeDialog(app, id, onDone) {
   const name = visible(id), title = `Remove ${name} from the cluster`, effect = removalEffect(cluster, id)
   if (!effect.possible) return void openDialog({ title, buttons: [], body: [h("p", null, effect.text)] })
   const url = app.api.url(`/v1/cluster/members/${encodeURIComponent(id)}`), typed = input("")
-  const shown = h("p", { class: "notice" }, effect.text)
-  async function run() {
+  let latest = effect
+  const preview = new Preview(async () => ({
+    content: h("p", { class: "notice" }, latest.text),
+    value: latest,
+  }))
+  /** @param {Action} action @param {typeof effect} shown */
+  async function run(action, shown) {
     rejectIf(typed, typed.value.trim() !== name && "The name does not match.")
     // The member may have come back, or another may have failed, while the dialog was open.
-    const now = removalEffect(await fetchCluster(app), id), changed = now.text !== shown.textContent
-    shown.textContent = now.text
-    if (changed || !now.possible) throw localError("The cluster has changed, so nothing was removed. Read the notice above.")
-    await app.api.writeOnce("DELETE", url).finally(onDone)
+    latest = removalEffect(await fetchCluster(app), id)
+    if (latest.text !== shown.text || !latest.possible) {
+      await preview.refresh()
+      throw localError("The cluster has changed, so nothing was removed. Read the notice above.")
+    }
+    await app.api.writeOnce("DELETE", url, { action }).finally(onDone)
     toastSuccess(app, `Member ${id} was removed.`)
   }
-  openDialog({ title, buttons: [{ label: "Remove the member", kind: "danger", run }], body: [shown,
+  openDialog({ title, preview, buttons: [{ label: "Remove the member", kind: "danger", run }], body: [preview.element,
     field("Name of the member", typed, `Type ${name} to confirm.`), equivalent(curl("DELETE", url))] })
 }
 

@@ -13,7 +13,7 @@ import { offerUndo, UNDO_LIMITS } from "../tree/actions/undo.js"
 /** @typedef {import("./comparison.js").SideName} SideName */
 /** @typedef {import("./tree-diff.js").Difference} Difference */
 /** The context of a copy. undone is called after the copy is undone.
- * @typedef {{app: App, c: Comparison, to: SideName, signal: AbortSignal, undone: () => void}} CopyContext */
+ * @typedef {{app: App, action: Action, c: Comparison, to: SideName, undone: () => void}} CopyContext */
 /** The ops that copy one difference. reverse builds the opposite ops from the resulting stats. deleted lists the deleted
  * znodes, and created the new ones.
  * @typedef {{path: string, ops: any[], reverse: (stats: Stat[]) => any[], deleted: TreeLine[], created: TreeLine[]}} Step */
@@ -44,7 +44,9 @@ const needsRecreate = ({ what }) => what.includes("mode") || what.includes("ttl"
  * them changed after the comparison.
  * @param {CopyContext} context @param {Difference[]} all */
 export async function copyDifferences(context, all) {
-  const { app, c, to, signal } = context, [d] = all, limits = await fetchLimits(app)
+  const { app, c, to, action: { signal } } = context
+  const [d] = all
+  const limits = await fetchLimits(app)
   const n = all.reduce((sum, one) => sum + (one.change === "changed" ? 2 : c.subtree(one).length), 0), large = n > limits.txn_ops
   try {
     if (all.length > 1) {
@@ -98,13 +100,14 @@ function step({ c, to }, d, source, target) {
 /** Applies the steps in one transaction and offers to undo them.
  * @param {CopyContext} k @param {Step[]} steps
  * @param {string} text the success message */
-async function applySteps({ app, undone }, steps, text) {
+async function applySteps({ app, action, undone }, steps, text) {
   const trees = steps.map((s) => s.deleted).filter((g) => g.length), deleted = trees.flat()
   const small = deleted.length <= UNDO_LIMITS.znodes && dataSize(deleted) <= UNDO_LIMITS.bytes && !deleted.some((z) => isMasked(z.acl))
   const copy = /** @type {UndoEntry} */ ({ trees, ops: [], zxid: app.api.zxid, at: Date.now(), undone })
   let stats = /** @type {Stat[]} */ ([])
   try {
-    stats = (await (await txn(app, steps.flatMap((s) => s.ops))).json()).results.map((/** @type {any} */ r) => r.stat)
+    const response = await txn(app, action, steps.flatMap((s) => s.ops))
+    stats = (await response.json()).results.map((/** @type {any} */ r) => r.stat)
   } catch (err) {
     if (asProblem(err).code === "outcome_unknown" && deleted.length && small) offerUndo(app, copy, `No response was received, so ${trees.length > 1 ? plural(deleted.length, "znode") : deleted[0].path} may or may not have been deleted.`, true)
     throw err
@@ -112,13 +115,14 @@ async function applySteps({ app, undone }, steps, text) {
   let n = 0
   copy.ops = steps.map((s) => s.reverse(stats.slice(n, n += s.ops.length))).reverse().flat()
   offerUndo(app, small ? copy : null, text)
-  for (const s of steps) if (s.created.length) await restoreCounters(app, s.created, s.path)
+  for (const s of steps) if (s.created.length) await restoreCounters(app, action, s.created, s.path)
 }
 
 /** Creates a subtree that is too large for one transaction: first its root, which must not exist, then the rest.
  * @param {CopyContext} k @param {Step} s */
-async function load({ app, signal }, s) {
-  await txn(app, s.ops.slice(0, 1))
-  await app.api.write("PUT", app.api.url("/v1/tree", s.path), { body: ndjson(s.created), timeout: LOAD_MS, signal })
+async function load({ app, action }, s) {
+  await txn(app, action, s.ops.slice(0, 1))
+  const options = { action, body: ndjson(s.created), timeout: LOAD_MS, signal: action.signal }
+  await app.api.write("PUT", app.api.url("/v1/tree", s.path), options)
   offerUndo(app, null, describeStep(s))
 }

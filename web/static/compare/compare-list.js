@@ -6,14 +6,16 @@ import { openDialog } from "../widgets/dialog.js"
 import { differenceView } from "./compare-detail.js"
 import { field, fill, h, patch } from "../widgets/dom.js"
 import { filterBar, searchInput } from "../widgets/layout.js"
-import { visible, visiblePath } from "../connection/path.js"
-import { asProblem } from "../connection/problems.js"
+import { actWithToast } from "../widgets/plan.js"
+import { visiblePath } from "../connection/path.js"
+import { Problem } from "../connection/problems.js"
 import { count, plural } from "../widgets/format.js"
 import { aclChange, createdAcl } from "../access/acl-change.js"
 import { listedChanges, planList, planRow, valueChange, valueReader } from "../tree/actions/value-change.js"
 import { absolutePath } from "./tree-diff.js"
 
 const PAGE = 200 // rows added at a time
+const SHOWN_NOW = "The list shows the current differences."
 
 /** @typedef {import("./comparison.js").Comparison} Comparison */
 /** @typedef {import("./comparison.js").SideName} SideName */
@@ -27,15 +29,23 @@ const attributeLabels = /** @type {Record<string, string>} */ ({ ttl: "TTL", acl
 /** Returns the label of a difference: its path relative to the compared roots. @param {Difference} d */
 const nameOf = (d) => d.at.slice(1) || "the znode itself"
 
+/** Names the two sides of a comparison. @param {Comparison} c */
+const sidesLegend = ({ sides }) => h("p", { class: "sides-legend" }, Object.entries(sides).map(([name, side]) =>
+  h("span", null, h("strong", null, name.toUpperCase()), side.live ? " is " : " is the file ", pathText(side.name))))
+
 /** Creates the list of differences.
  * @param {App} app @param {Comparison} c
+ * @param {import("../widgets/plan.js").Plan<Comparison>} plan the list offers copies while its comparison is the plan
  * @param {() => void} onChange called when the differences change
  * @param {() => void} compareAgain repeats the whole comparison */
-export function differenceList(app, c, onChange, compareAgain) {
+export function differenceList(app, c, plan, onChange, compareAgain) {
   const stop = new AbortController(), { signal } = stop
   const filter = searchInput("part of a path", draw, 0), body = h("div")
   const chips = kinds.map((k) => button("", () => { kind = kind === k ? "" : k; draw() })), same = h("span", { class: "quiet" }), bulkActions = h("span", { class: "row push" })
-  const element = h("div", { hidden: true, onkeydown: move }, filterBar(field("Filter by path", filter), h("span", { class: "row", role: "group", "aria-label": "Show" }, chips, same), bulkActions), body)
+  const kindFilter = h("span", { class: "row", role: "group", "aria-label": "Show" }, chips, same)
+  const element = h("div", { hidden: true, onkeydown: move },
+    filterBar(field("Filter by path", filter), kindFilter, bulkActions), sidesLegend(c), body)
+  const offersCopies = () => !app.readOnly() && plan.value === c
   let kind = /** @type {Difference["change"] | ""} */ (""), busy = false, all = rowsOf(null)
 
   /** Creates a paginated list of all differences, or of those below top. @param {Difference | null} top */
@@ -93,11 +103,10 @@ export function differenceList(app, c, onChange, compareAgain) {
   /** Returns the buttons for a difference, or the reason why it cannot be copied.
    * @param {Difference} d @param {(to: SideName) => void} run */
   function actions(d, run) {
-    if (app.readOnly() || c.running) return []
+    if (!offersCopies()) return []
     const to = targets(), why = to.map((w) => copyObstacle(c, d, w))
     const buttons = to.filter((_, i) => !why[i]).map((w) => {
       const b = button(`${d[other(w)] ? "Copy to" : "Delete in"} ${w.toUpperCase()}`, () => run(w))
-      b.title = visible(absolutePath(c.sides[w].root, d.at))
       b.setAttribute("aria-label", `${b.textContent}: ${visiblePath(nameOf(d))}`)
       return b
     })
@@ -141,6 +150,7 @@ export function differenceList(app, c, onChange, compareAgain) {
 
   /** Copies all listed differences after showing a summary for confirmation. @param {SideName} to */
   function copyAll(to) {
+    if (busy) return // The list is about to change.
     const all = listed(), why = all.map((d) => copyObstacle(c, d, to)), ds = all.filter((_, i) => !why[i]), skipped = all.length - ds.length
     const n = (/** @type {(d: Difference) => boolean} */ are) => ds.flatMap((d) => c.subtree(d)).filter(are).length, gone = n((d) => !d[other(to)])
     const effects = /** @type {[number, string][]} */ ([[n((d) => !d[to] && d[other(to)]?.mode !== "ephemeral"), "created"], [n((d) => d.change === "changed"), "changed"], [gone, "deleted"]])
@@ -149,12 +159,19 @@ export function differenceList(app, c, onChange, compareAgain) {
       body: [h("p", null, "In ", pathText(c.sides[to].root), ds.length ? ":" : " nothing would change."), h("ul", null, effects.map(([k, what]) => k > 0 && h("li", null, `${plural(k, "znode")} ${what}`))),
         ds.length > 0 && copyPlan(ds.flatMap((d) => c.subtree(d)).filter((d) => d[to] || d[other(to)]?.mode !== "ephemeral"), to),
         ephemerals > 0 && h("p", { class: "notice" }, `${plural(ephemerals, "ephemeral")} will not be copied, because ephemerals belong to their sessions.`), skipped > 0 && h("p", { class: "notice" }, `${plural(skipped, "difference")} will be skipped. ${[...new Set(why.filter(Boolean))].join(" ")}`)] })
-    async function run() {
+    /** @param {Action} action */
+    async function run(action) {
+      plan.take()
       try {
-        if (!(await copyDifferences({ app, c, to, signal, undone: compareAgain }, ds))) app.shell.toast("Some znodes changed since they were compared, so nothing was done. The list shows how they differ now.", { kind: "bad" })
+        if (!(await copyDifferences({ app, action, c, to, undone: compareAgain }, ds))) {
+          const conflict = "Some znodes changed since they were compared, so nothing was done."
+          app.shell.toast(`${conflict} ${SHOWN_NOW}`, { kind: "bad" })
+        }
       } catch (err) {
-        if (asProblem(err).code === "not_here") throw err
-        app.shell.showError(err)
+        const isRefusal = err instanceof Problem && err.code === "not_here" && !action.hasWritten
+        if (!isRefusal) compareAgain()
+        if (isRefusal || action.signal.aborted) throw err
+        return app.shell.showError(err)
       }
       compareAgain()
     }
@@ -165,22 +182,29 @@ export function differenceList(app, c, onChange, compareAgain) {
    * @param {HTMLElement} e the row */
   function copy(d, to, e) {
     const n = size(d), path = absolutePath(c.sides[to].root, d.at)
-    if (d[other(to)] || n === 1) return void run()
+    if (busy) return
+    if (d[other(to)] || n === 1) return void actWithToast(app, run, signal)
     openDialog({ title: "Delete a subtree", body: [h("p", null, pathText(path), ` and ${plural(n - 1, "znode")} below.`)], buttons: [{ label: "Delete", kind: "danger", run }] })
-    async function run() {
-      if (busy) return
+    /** @param {Action} action */
+    async function run(action) {
+      plan.take()
       busy = true
       e.ariaBusy = "true"
       try {
-        const undone = () => c.refresh(d, signal).then(draw, app.shell.showError)
-        if (!(await copyDifferences({ app, c, to, signal, undone }, [d]))) app.shell.toast(`${visiblePath(path)} changed since it was compared, so nothing was done. The list shows how it differs now.`, { kind: "bad" })
+        const undone = () => signal.aborted || c.refresh(d, signal).then(draw, app.shell.showError)
+        if (!(await copyDifferences({ app, action, c, to, undone }, [d]))) {
+          const conflict = `${visiblePath(path)} changed since it was compared, so nothing was done.`
+          app.shell.toast(`${conflict} ${SHOWN_NOW}`, { kind: "bad" })
+        }
       } catch (err) {
-        if (!signal.aborted) app.shell.showError(err)
+        if (action.signal.aborted) throw err
+        app.shell.showError(err)
+      } finally {
+        await c.refresh(d, signal).catch(() => {}) // if the refresh fails, the row stays as it was
+        busy = false
+        e.ariaBusy = null
+        replace(d, e)
       }
-      await c.refresh(d, signal).catch(() => {}) // if the refresh fails, the row stays as it was
-      busy = false
-      e.ariaBusy = null
-      replace(d, e)
     }
   }
 
@@ -218,7 +242,8 @@ export function differenceList(app, c, onChange, compareAgain) {
     })
     same.textContent = `${count(c.counts.same)} identical`
     element.hidden = !c.differences.length && !c.refreshedSame.size
-    if (!bulkActions.contains(document.activeElement)) patch(bulkActions, !app.readOnly() && !c.running && c.differences.length > 1 && targets().map((w) => button(`Copy all to ${w.toUpperCase()}…`, () => copyAll(w))))
+    const bulkTargets = offersCopies() && c.differences.length > 1 ? targets() : []
+    patch(bulkActions, bulkTargets.map((w) => button(`Copy all to ${w.toUpperCase()}…`, () => copyAll(w))))
   }
   function grow() {
     all.grow()

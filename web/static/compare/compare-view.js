@@ -4,16 +4,18 @@ import { button, checkbox, input, rejectIf } from "../widgets/helpers.js"
 import { Comparison, FileSource, MAX_DIFFERENCES, ClusterSource } from "./comparison.js"
 import { curl, holtCommand } from "../connection/curl.js"
 import { differenceList } from "./compare-list.js"
-import { field, fill, uniqueId, h } from "../widgets/dom.js"
+import { field, fill, patch, uniqueId, h } from "../widgets/dom.js"
 import { join, extractPath, pathError, parent } from "../connection/path.js"
 import { problemBox, errorMessage } from "../connection/problems.js"
 import { completions } from "../connection/readable.js"
 import { page } from "../widgets/layout.js"
+import { Plan } from "../widgets/plan.js"
 import { link } from "../shell/route.js"
 import { count, plural } from "../widgets/format.js"
 
 const MAX_SUGGESTIONS = 20 // the maximum number of path suggestions
 const PROGRESS_MS = 200 // between two progress updates
+const FORM_CHANGED = "The form has changed, so nothing can be copied from these results."
 
 await loadStyles()
 
@@ -50,15 +52,39 @@ export function compareView(app, address) {
   const stop = button("Stop", () => running.abort())
   let running = new AbortController(), shownFor = ""
   let c = /** @type {Comparison | null} */ (null), list = /** @type {ReturnType<typeof differenceList> | null} */ (null)
+  /** @type {Plan<Comparison>} */
+  const plan = new Plan(() => [a.e.value, b.e.value, file.files?.[0], ephemerals.box.checked, counters.box.checked])
+  let matchedForm = true // whether the results belonged to the form after its last change
 
   /** Returns the query parameters of a link to this comparison. */
   const query = () => ({ a: a.e.value, b: b.e.value, without: ephemerals.box.checked ? "ephemerals" : "", with: counters.box.checked ? "counters" : "" })
 
-  /** @param {Event} event */
+  /** Withdraws the buttons of the results while the form differs from them. */
+  function onFormChange() {
+    if (plan.matchesInputs() === matchedForm) return
+    matchedForm = !matchedForm
+    updateResults()
+  }
+
+  function updateResults() {
+    if (!c || c.running) return
+    list?.updateActions()
+    showResult()
+  }
+
+  function swap() {
+    [a.e.value, b.e.value] = [b.e.value, a.e.value]
+    file.value = ""
+    onFormChange()
+    if (c && a.e.value && b.e.value) submit()
+  }
+
+  /** @param {Event} [event] */
   function submit(event) {
-    event.preventDefault()
+    event?.preventDefault()
     fill(error)
     for (const { e } of [a, b]) e.value = extractPath(e.value) || e.value
+    onFormChange()
     try {
       rejectIf(a.e, pathError(a.e.value))
       rejectIf(b.e, !file.files?.length && (b.e.value ? pathError(b.e.value) : "Enter a second path, or choose a file."))
@@ -75,10 +101,14 @@ export function compareView(app, address) {
 
   async function compare() {
     running.abort()
+    plan.begin()
+    matchedForm = true
     const { signal } = (running = new AbortController()), chosen = file.files?.[0]
     const comparison = (c = new Comparison(new ClusterSource(app, a.e.value), chosen ? new FileSource(chosen) : new ClusterSource(app, b.e.value), { ephemerals: !ephemerals.box.checked, counters: counters.box.checked }))
     list?.close()
-    list = differenceList(app, comparison, showResult, () => { if (c === comparison) void compare() })
+    list = differenceList(app, comparison, plan, showResult, () => {
+      if (plan.value === comparison) void compare()
+    })
     fill(notices)
     fill(body, list.element)
     stop.hidden = false
@@ -94,12 +124,18 @@ export function compareView(app, address) {
       })
     } catch (err) {
       if (c !== comparison) return
-      if (!signal.aborted) return void (fill(body, problemBox(err, compare)), status.textContent = "", stop.hidden = true)
+      if (!signal.aborted) {
+        c = null
+        fill(body, problemBox(err, submit))
+        status.textContent = ""
+        stop.hidden = true
+        return
+      }
     }
     if (c !== comparison) return
     stop.hidden = true
-    showResult()
-    list.updateActions()
+    plan.show(comparison)
+    updateResults()
   }
 
   /** Shows the result of the comparison. */
@@ -107,7 +143,14 @@ export function compareView(app, address) {
     if (!c) return
     const n = c.counts, differ = n.added + n.removed + n.changed
     status.textContent = !c.complete ? `Stopped. Only ${plural(total(c), "znode")} were compared.` : differ ? "" : `No differences in ${plural(n.same, "znode")}.`
-    fill(notices, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unreadable > 0 && h("p", { class: "notice" }, `You have no permission to read ${plural(c.unreadable, "znode")} or any descendants. Znodes listed on one side only may exist on both.`),
+    if (!plan.matchesInputs()) {
+      return patch(notices, h("p", { class: "notice row" }, FORM_CHANGED, button("Compare again", submit)))
+    }
+    patch(notices,
+      differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."),
+      c.unreadable > 0 && h("p", { class: "notice" },
+        `You have no permission to read ${plural(c.unreadable, "znode")} or any descendants. `,
+        "Znodes listed on one side only may exist on both."),
       differ > 0 && c.lacksAcls && h("p", { class: "notice" }, "The file does not contain ACLs. Everyone will be able to read and change znodes that you create from it, unless a policy covers them."),
       differ > MAX_DIFFERENCES && h("p", { class: "notice" }, `The first ${count(MAX_DIFFERENCES)} differences are listed. Compare a part of the trees to see the others.`),
       c.complete && c.isStale() && h("p", { class: "notice row" }, "The znodes changed since they were compared.", button("Compare again", compare)))
@@ -133,12 +176,19 @@ export function compareView(app, address) {
     ephemerals.box.checked = q.get("without") === "ephemerals"
     counters.box.checked = q.get("with") === "counters"
     file.value = ""
+    onFormChange()
     if (a.e.value && b.e.value) void compare()
     else (a.e.value ? b.e : a.e).focus()
   }
   const element = page("Compare", { className: "compare" },
-    h("form", { class: "card", onsubmit: submit }, h("div", { class: "two" }, h("div", null, field("A: path", a.e), a.list), h("div", null, field("B: path", b.e), b.list, field("Or an export file", file, "Choose a file, or drop it here."))),
-      h("div", { class: "row" }, h("button", { class: "main" }, "Compare"), button("Swap A and B", () => { [a.e.value, b.e.value] = [b.e.value, a.e.value]; file.value = "" }), ephemerals.element, counters.element), error),
+    h("form", { class: "card", onsubmit: submit, oninput: onFormChange, onchange: onFormChange },
+      h("div", { class: "two" },
+        h("div", null, field("A: path", a.e), a.list),
+        h("div", null, field("B: path", b.e), b.list,
+          field("Or an export file", file, "Choose a file, or drop it here."))),
+      h("div", { class: "row" }, h("button", { class: "main" }, "Compare"), button("Swap A and B", swap),
+        ephemerals.element, counters.element),
+      error),
     h("div", { class: "row" }, stop, status), notices, body)
   stop.hidden = true
   const unlisten = live.listen((m) => {
@@ -147,16 +197,17 @@ export function compareView(app, address) {
     else c.missedEvents = true
     if (c.complete && !list?.busy()) showResult()
   })
-  const onReadOnly = () => { list?.updateActions(); showResult() }
-  addEventListener("holt-readonly", onReadOnly)
+  addEventListener("holt-readonly", updateResults)
   queueMicrotask(() => update(address))
   return {
     element, update,
     close() {
+      c = null
+      plan.begin()
       running.abort()
       list?.close()
       unlisten()
-      removeEventListener("holt-readonly", onReadOnly)
+      removeEventListener("holt-readonly", updateResults)
       live.subscribe("compare", null)
     },
   }

@@ -9,7 +9,13 @@ const TIMEOUT = 15000 // ms to wait for a response
 const WRITE_TIME = 20000 // ms during which a write with an unknown outcome is retried
 const RETRY_DELAY = 400 // ms between two attempts
 // Errors that reveal nothing about the outcome of an earlier attempt.
-const INCONCLUSIVE_CODES = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt", "replaced"]
+const INCONCLUSIVE_CODES = [
+  "cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt", "replaced",
+  "proxy_login", "read_only",
+]
+const RETRYABLE_CODES = ["outcome_unknown", "no_leader", "behind", "throttled", "shutting_down", "unreachable"]
+// Errors after which a request that was sent may have been applied.
+const UNKNOWN_CODES = ["outcome_unknown", "unreachable", "cancelled"]
 
 export class Api {
   /** @param {string} [server] the base URL */
@@ -17,6 +23,7 @@ export class Api {
     this.server = server
     this.previousServers = /** @type {string[]} */ ([]) // servers used before a failover; their URLs are redirected to the current server
     this.login = "" // the Authorization header of the signed-in user
+    this.turn = new AbortController() // aborted when the user leaves the tab to another
     this.zxid = 0 // the highest zxid in any response
     this.lineage = "" // identifies the cluster whose data is shown
     this.epoch = 0 // counts the wipes and restores, after which equal ETags no longer mean equal data
@@ -32,6 +39,12 @@ export class Api {
   /** Records that a state was seen, so that later reads are at least as recent. @param {number} zxid */
   observeZxid(zxid) {
     if (zxid > this.zxid) this.zxid = zxid
+  }
+
+  /** Aborts the requests in flight, so that the next user gets no response that was meant for the current one. */
+  endTurn() {
+    this.turn.abort()
+    this.turn = new AbortController()
   }
 
   /** Switches to another member. @param {string} server */
@@ -67,14 +80,14 @@ export class Api {
       headers.set("Content-Type", "application/json")
       body = JSON.stringify(options.json)
     }
-    const timeout = AbortSignal.timeout(options.timeout || TIMEOUT)
-    const signal = options.signal ? AbortSignal.any([options.signal, timeout]) : timeout
+    const cancellations = options.signal ? [this.turn.signal, options.signal] : [this.turn.signal]
+    const signal = AbortSignal.any([...cancellations, AbortSignal.timeout(options.timeout || TIMEOUT)])
     /** @type {Response} */
     let r
     try {
       r = await fetch(url, { method, headers, body, signal, cache: "no-store", redirect: "manual" })
     } catch (err) {
-      if (options.signal?.aborted) throw new Problem({ code: "cancelled" })
+      if (cancellations.some((one) => one.aborted)) throw new Problem({ code: "cancelled" })
       throw this.reportFailure(new Problem({ code: "unreachable" }))
     }
     if (isRedirect(r) || (v1 && !r.headers.has("Holt-Zxid"))) {
@@ -106,35 +119,65 @@ export class Api {
     return (await this.request("GET", this.url(resource, path, options.query), options)).json()
   }
 
-  /** Sends a write with a new idempotency key, so that the server applies it at most once. Retries for up to WRITE_TIME
-   * while the outcome is unknown. The outcome is known once the entire response has arrived.
-   * @param {string} method @param {string} url @param {RequestOptions} [options] */
-  async write(method, url, options = {}) {
-    if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
-    const { epoch, lineage } = this
+  /** Sends a write with an idempotency key, so that the server applies it at most once. Retries for up to WRITE_TIME
+   * while the outcome is unknown, unless the action is cancelled. If the user repeats a write that has remained
+   * unresolved, it keeps its key, so that it does not conflict with itself.
+   * @param {string} method @param {string} url @param {WriteOptions} options */
+  async write(method, url, options) {
+    const { action } = options
+    const { epoch, lineage, login, turn } = this
+    const identity = writeIdentity(method, url, options)
+    const earlierKey = action.unresolved?.get(identity)
+    const key = earlierKey || newIdempotencyKey()
     // The lineage protects a cluster that was wiped before this page could notice.
-    const headers = { ...options.headers, "Idempotency-Key": newIdempotencyKey(), ...(lineage && { "Holt-Lineage": lineage }) }
+    const headers = { ...options.headers, "Idempotency-Key": key, ...(lineage && { "Holt-Lineage": lineage }) }
     const until = Date.now() + WRITE_TIME
-    let unknown = false // whether an earlier attempt may have been applied
+    action.unresolved?.clear()
+    action.mayBeApplied = !!earlierKey
     for (;;) {
       try {
         if (epoch !== this.epoch) throw new Problem({ code: "replaced" })
-        if (this.stoppedByProxy) await this.checkProxyLogin()
-        const response = await this.request(method, url, { ...options, headers })
-        const text = await response.text()
-        return { ...response, text: async () => text, json: async () => JSON.parse(text) }
+        // Keys belong to a user, so another one could apply the write again.
+        if (login !== this.login) throw new Problem({ code: "auth_failed", detail: "The login has changed." })
+        return await this.attempt(method, url, { ...options, headers })
       } catch (err) {
         if (!(err instanceof Problem)) throw err
-        const retryable = ["outcome_unknown", "no_leader", "behind", "throttled", "shutting_down", "unreachable"].includes(err.code)
-        unknown ||= ["outcome_unknown", "unreachable", "cancelled"].includes(err.code)
-        if (retryable && Date.now() + RETRY_DELAY < until && !options.signal?.aborted) {
-          await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY * (0.5 + Math.random())))
+        if (turn.signal.aborted) throw new Problem({ code: "cancelled" })
+        const retryable = RETRYABLE_CODES.includes(err.code)
+        if (retryable && Date.now() + RETRY_DELAY < until) {
+          if (!action.signal.aborted) action.onRetry(err)
+          await pause(RETRY_DELAY * (0.5 + Math.random()), action.signal)
           continue
         }
-        if (unknown && err.code === "proxy_login") throw new Problem({ code: "outcome_unknown", detail: "A proxy asks you to sign in again." })
-        if (unknown && (retryable || INCONCLUSIVE_CODES.includes(err.code))) throw new Problem({ code: "outcome_unknown", status: 504 })
-        throw err
+        action.mayBeApplied &&= retryable || INCONCLUSIVE_CODES.includes(err.code)
+        if (!action.mayBeApplied) throw err
+        if (identity) action.unresolved?.set(identity, key)
+        throw new Problem(err.code === "proxy_login"
+          ? { code: "outcome_unknown", detail: "A proxy asks you to sign in again." }
+          : { code: "outcome_unknown", status: 504 })
       }
+    }
+  }
+
+  /** Sends one attempt of a write, unless its action is cancelled. The outcome is known once the entire response has
+   * arrived. Cancelling does not abort the attempt, so that its outcome can be reported.
+   * @param {string} method @param {string} url @param {WriteOptions} options */
+  async attempt(method, url, options) {
+    const { action } = options
+    const { mayBeApplied } = action
+    if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
+    if (this.stoppedByProxy && !action.signal.aborted) await this.checkProxyLogin()
+    if (action.signal.aborted) throw new Problem({ code: "cancelled" })
+    action.mayBeApplied = true
+    try {
+      const response = await this.request(method, url, options)
+      const text = await response.text()
+      action.mayBeApplied = false
+      action.hasWritten = true
+      return { ...response, text: async () => text, json: async () => JSON.parse(text) }
+    } catch (err) {
+      action.mayBeApplied = mayBeApplied || (err instanceof Problem && UNKNOWN_CODES.includes(err.code))
+      throw err
     }
   }
 
@@ -146,17 +189,35 @@ export class Api {
 
   /** Sends a write to a route that accepts no idempotency key. It is never retried, and its outcome is unknown unless
    * the entire response arrives.
-   * @param {string} method @param {string} url @param {RequestOptions} [options] */
+   * @param {string} method @param {string} url @param {WriteOptions} options */
   async writeOnce(method, url, options) {
-    if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
-    if (this.stoppedByProxy) await this.checkProxyLogin()
+    const { turn } = this
     try {
-      const text = await (await this.request(method, url, options)).text()
-      return { json: async () => JSON.parse(text) }
+      return await this.attempt(method, url, options)
     } catch (err) {
-      throw err instanceof Problem && ["unreachable", "cancelled"].includes(err.code) ? new Problem({ code: "outcome_unknown", status: 504 }) : err
+      if (turn.signal.aborted) throw new Problem({ code: "cancelled" })
+      const isLost = options.action.mayBeApplied && err instanceof Problem && err.code !== "outcome_unknown"
+      throw isLost ? new Problem({ code: "outcome_unknown", status: 504 }) : err
     }
   }
+}
+
+/** Returns a text that is equal for equal writes, or "" if the body is not text.
+ * @param {string} method @param {string} url @param {RequestOptions} options */
+function writeIdentity(method, url, { headers, json, body = "" }) {
+  return typeof body === "string" ? JSON.stringify([method, url.slice(url.indexOf("/v1/")), headers, json, body]) : ""
+}
+
+/** Waits for a time, or until the signal is aborted. @param {number} ms @param {AbortSignal} signal */
+function pause(ms, signal) {
+  return new Promise((resolve) => {
+    function end() {
+      signal.removeEventListener("abort", end)
+      resolve(null)
+    }
+    signal.addEventListener("abort", end)
+    setTimeout(end, signal.aborted ? 0 : ms)
+  })
 }
 
 /** Awaits a response body, and throws a Problem if the connection breaks.

@@ -158,10 +158,12 @@ export class Live {
     this.denied = this.opened = false
     this.polled = 0
     this.since = this.api.zxid
+    this.paused = false // A reset that waits would leave the previous user's data on the page.
+    this.findings = null
     this.reset(this.api.zxid, "login")
     void this.checkAccess()
     this.send()
-    this.setState()
+    this.setState({ degraded: "", severity: "" })
   }
 
   /** Starts a hub inside this tab, for when the shared hub is unavailable or unresponsive. */

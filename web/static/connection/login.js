@@ -36,13 +36,32 @@ export function savedLogin() {
 /** Returns the name of the user, or "" for an anonymous one. @param {App} app */
 export const currentUser = (app) => userOf(app.api.login) || app.externalUser || ""
 
-/** Signs in, or signs out if login is "". If that ends a user's turn at this tab, the event holt-user-left makes the
- * page forget that user's paths and values.
+/** Reports whether a login ends a user's turn at this tab. @param {App} app @param {string} login */
+function endsTurn(app, login) {
+  const previous = app.interruptedUser || currentUser(app)
+  return !!previous && previous !== userOf(login)
+}
+
+/** Signs in, or signs out if login is "". Returns false if the user prefers to keep unsaved work.
  * @param {App} app @param {string} login */
 export function signIn(app, login) {
-  const previous = app.interruptedUser || currentUser(app)
+  const lost = endsTurn(app, login) && app.route.unsavedWork()
+  if (lost && !confirm(`${lost}\n\nDiscard your changes?`)) return false
+  changeUser(app, login)
+  return true
+}
+
+/** Gives a page that the browser has restored from its cache the login that its tab has now. @param {App} app */
+export function resumeLogin(app) {
+  const login = savedLogin()
+  if (login !== app.api.login || app.interruptedUser) changeUser(app, login)
+}
+
+/** Changes the login. If that ends a user's turn, the event holt-user-left first makes the page forget that user.
+ * @param {App} app @param {string} login */
+function changeUser(app, login) {
+  if (endsTurn(app, login)) dispatchEvent(new Event("holt-user-left"))
   app.interruptedUser = ""
-  if (previous && previous !== userOf(login)) dispatchEvent(new Event("holt-user-left"))
   setLogin(app, login)
 }
 

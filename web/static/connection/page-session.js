@@ -1,4 +1,4 @@
-// The UI's own session. It is opened on demand and closed when the user leaves the page.
+// The UI's own session. It is opened on demand and closed when the user leaves the page or signs out.
 
 import { newIdempotencyKey } from "./api.js"
 import { button } from "../widgets/helpers.js"
@@ -32,14 +32,17 @@ function make(app) {
   let timer = 0
   let opening = /** @type {Promise<void> | null} */ (null)
 
-  /** Returns the session ID, opening a new session if there is none or it has expired. */
-  async function open() {
+  /** Returns the session ID, opening a new session if there is none or it has expired. @param {Action} action */
+  async function open(action) {
     if (s.id) await renew()
-    if (!s.id) await (opening ||= start().finally(() => { opening = null }))
+    if (!s.id) await (opening ||= start(action).finally(() => { opening = null }))
     return s.id
   }
-  async function start() {
-    const { id, owner, timeout_ms } = await (await app.api.write("POST", app.api.url("/v1/sessions", undefined, { timeout: TIMEOUT }))).json()
+  /** @param {Action} action */
+  async function start(action) {
+    const sessions = app.api.url("/v1/sessions", undefined, { timeout: TIMEOUT })
+    const response = await app.api.write("POST", sessions, { action })
+    const { id, owner, timeout_ms } = await response.json()
     Object.assign(s, { id, owner })
     app.shell.tools.append(chip)
     scheduleKeepalive(timeout_ms / 3)
@@ -70,8 +73,9 @@ function make(app) {
   }
   function show() {
     const { id, owner } = s
-    async function close() {
-      await app.api.write("DELETE", url("", id))
+    /** @param {Action} action */
+    async function close(action) {
+      await app.api.write("DELETE", url("", id), { action })
       if (id === s.id) ended("") // another session may have been opened since
     }
     const d = openDialog({
@@ -79,10 +83,13 @@ function make(app) {
       body: [h("p", null, "Closing or reloading the page ends it and deletes its ephemeral znodes. ", h("a", { href: link("sessions", owner), onclick: () => d.close() }, "Show the session"))],
     })
   }
-  addEventListener("pagehide", () => {
+  /** Closes the session without waiting. If the request is lost, the session expires. @param {string} reason */
+  function leave(reason) {
     if (!s.id) return
     fetch(url(), { method: "DELETE", keepalive: true, headers: { ...loginHeaders(app.api.login), "Idempotency-Key": newIdempotencyKey() } }).catch(() => {})
-    ended("You left the page.")
-  })
+    ended(reason)
+  }
+  addEventListener("pagehide", () => leave("You left the page."))
+  addEventListener("holt-user-left", () => leave(""))
   return s
 }

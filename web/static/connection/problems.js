@@ -72,6 +72,12 @@ export function errorMessage(err) {
   return visible(explanation ? `${explanation}${p.code === "internal" ? "" : detail} ${nextStep}` : p.detail || "Something went wrong.").trim()
 }
 
+/** Says that a write is being retried, and why. @param {Problem} problem */
+export function retryMessage({ code }) {
+  const reason = code === "outcome_unknown" ? "No response was received." : explanations[code][0]
+  return `${reason} Retrying…`
+}
+
 /** Shows an error in place of the content that could not be loaded. @param {unknown} err @param {() => void} [retry] */
 export function problemBox(err, retry) {
   const p = asProblem(err)

@@ -217,7 +217,15 @@ export function splitEphemerals(lines, owner) {
 /** Restores the sequence counters in a copy, so that sequential names continue. Existing znodes are not changed
  * otherwise.
  * @type {Subtree["restoreCounters"]} */
-export async function restoreCounters(app, lines, to) {
+export async function restoreCounters(app, action, lines, to) {
   const dirs = lines.filter((l) => l.created > 0).map((l) => ({ ...l, acl: l.acl && !isOpen(l.acl) ? l.acl : undefined }))
-  if (dirs.length) await app.api.write("PUT", app.api.url("/v1/tree", to), { body: ndjson(dirs) })
+  if (!dirs.length) return
+  const { turn } = app.api
+  try {
+    await app.api.write("PUT", app.api.url("/v1/tree", to), { action, body: ndjson(dirs) })
+  } catch (err) {
+    if (turn.signal.aborted || !(err instanceof Problem) || err.code !== "cancelled") throw err
+    throw localError(`${to} was written before you cancelled, but its sequence counters were not restored. ` +
+      "New sequential znodes below it may get lower numbers than earlier ones.")
+  }
 }

@@ -80,13 +80,17 @@ export function planEdit(old, text, keepString) {
 export const describeTypeChange = ({ from, to }) => (from === to ? "" : `this changes the type from ${from} to ${to}.`)
 
 /** Replaces the version of a znode that has the ETag, and returns the new stat.
- * @param {App["api"]} api @param {string} path @param {string} etag @param {string | Bytes} body must be text if record is given
+ * @param {App["api"]} api @param {Action} action @param {string} path @param {string} etag
+ * @param {string | Bytes} body must be text if record is given
  * @param {string} [record] the type to record, which only a transaction can set @returns {Promise<Stat>} */
-export async function writeValue(api, path, etag, body, record) {
-  if (!record) return (await (await api.write("PUT", api.url("/v1/znodes", path), { body, headers: { "If-Match": etag } })).json()).stat
+export async function writeValue(api, action, path, etag, body, record) {
+  if (!record) {
+    const options = { action, body, headers: { "If-Match": etag } }
+    return (await (await api.write("PUT", api.url("/v1/znodes", path), options)).json()).stat
+  }
   const [version, czxid] = etag.slice(1, -1).split(".").map((n) => parseInt(n))
   const ops = [{ op: "set", path, data: body, type: record, version, czxid }]
-  return (await (await api.write("POST", api.url("/v1/txn"), { json: { ops } })).json()).results[0].stat
+  return (await (await api.write("POST", api.url("/v1/txn"), { action, json: { ops } })).json()).results[0].stat
 }
 
 /** Lists children or changes with their types, or without them from an older member.

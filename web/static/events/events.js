@@ -180,6 +180,7 @@ export class EventLog {
     if (m.kind === "reset") void this.followRoots(m.zxid)
     if (m.kind === "reset" && m.reason === "login") {
       this.clear() // the new user may not be allowed to see these lines
+      this.roots = null
       this.since = Date.now()
       this.pastRequest = { zxid: m.zxid, sent: false }
     } else if (this.path && m.kind === "reset" && m.reason !== "policy") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
@@ -258,6 +259,7 @@ export function eventsView(app, address) {
   const { live } = app
   const log = logs.get(app) || new EventLog(live)
   const requested = address.query.get("path") || (logs.has(app) ? "" : "/")
+  if (!logs.has(app)) addEventListener("holt-user-left", () => log.path && log.follow("/"))
   logs.set(app, log)
   if (requested) log.follow(requested)
   let timer = 0

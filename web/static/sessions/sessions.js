@@ -80,8 +80,8 @@ function detail(app, owner, ended, close) {
     title: `Kill session ${owner}?`,
     body: [h("p", null, `${plural(last.ephemerals.length, "ephemeral znode")} and ${isElsewhere(last) ? "its watches" : plural(last.watches.length, "watch", "watches")} will be deleted. This cannot be undone.`),
       pathList(last.ephemerals), curlBox(curl("DELETE", url)).element],
-    buttons: [{ label: `Kill ${owner}`, kind: "danger", run: async () => {
-      await app.api.write("DELETE", url)
+    buttons: [{ label: `Kill ${owner}`, kind: "danger", run: async (action) => {
+      await app.api.write("DELETE", url, { action })
       app.shell.toast(`Session ${owner} was killed.`, { kind: "good" })
       now()
     } }],

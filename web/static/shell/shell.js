@@ -1,12 +1,13 @@
 // The frame around every view: banner, header, navigation, warnings, curl commands, toasts and help.
 
-import { completeClicks } from "../widgets/clicks.js"
+import { completeClicks, currentGesture, trackGestures } from "../widgets/clicks.js"
 import { copyText } from "../widgets/clipboard.js"
 import { fill, h, patch } from "../widgets/dom.js"
 import { link } from "./route.js"
 import { visible } from "../connection/path.js"
-import { errorMessage } from "../connection/problems.js"
+import { asProblem, errorMessage } from "../connection/problems.js"
 import { openDialog } from "../widgets/dialog.js"
+import { reportCancellations } from "../widgets/plan.js"
 import { refreshNotice } from "../widgets/poll.js"
 import { iconButton } from "../widgets/icons.js"
 
@@ -46,7 +47,7 @@ export function makeShell(config, settings) {
   /** @type {Shell["toast"]} */
   function toast(text, options = {}) {
     const element = h("div", { class: `toast ${options.kind || ""}` }, h("span", null, text),
-      options.action && h("button", { type: "button", class: "small", onclick: () => { close(); options.action?.run() } }, options.action.label),
+      options.action && h("button", { type: "button", class: "small", onclick: runAction }, options.action.label),
       iconButton("close", "Dismiss", close, "bare"))
     toasts.append(element)
     while (toasts.childElementCount > TOASTS) toasts.firstElementChild?.remove()
@@ -57,6 +58,11 @@ export function makeShell(config, settings) {
         clearTimeout(timer)
         timer = setTimeout(close, TOAST_MS)
       })
+    }
+    function runAction() {
+      if (currentGesture().isRepeated) return // The toast stays, because its action would be refused.
+      close()
+      options.action?.run()
     }
     function close() {
       clearTimeout(timer)
@@ -83,6 +89,8 @@ export function makeShell(config, settings) {
       tools),
     notices, main, footer, toasts, liveRegion)
   completeClicks()
+  trackGestures()
+  reportCancellations(toast)
 
   return {
     member(name) {
@@ -100,7 +108,8 @@ export function makeShell(config, settings) {
       liveRegion.textContent = liveRegion.textContent === text ? text + "\u00a0" : text
     },
     showError(err) {
-      toast(errorMessage(err), { kind: "bad", ms: 3 * TOAST_MS })
+      const problem = asProblem(err)
+      if (problem.code !== "cancelled") toast(errorMessage(problem), { kind: "bad", ms: 3 * TOAST_MS })
     },
     at(section) {
       document.body.dataset.view = section

@@ -4,6 +4,7 @@
 import { createDialog } from "./actions/create.js"
 import { curl, curlInSession, SESSION_REMARK } from "../connection/curl.js"
 import { fill, h } from "../widgets/dom.js"
+import { actWithToast } from "../widgets/plan.js"
 import { pageSession } from "../connection/page-session.js"
 import { asProblem } from "../connection/problems.js"
 
@@ -34,18 +35,18 @@ export function createTour(app, leave) {
     h("div", { class: "row" }, h("button", { type: "button", onclick: () => createDialog(app, "/") }, "Create child"), h("button", { type: "button", onclick: leave }, "Close the tour")))
   /** @param {Step} s */
   const url = ([, , , path]) => api.url("/v1/znodes", path, path === ALIVE ? { mode: "ephemeral" } : {})
-  /** @param {Step} s */
-  async function run(s) {
+  /** @param {Action} action @param {Step} s */
+  async function run(action, s) {
     const [, , , path, method, , body] = s
     try {
       /** @type {Record<string, string>} */
       const headers = {}
-      if (path === ALIVE) headers["Holt-Session"] = await pageSession(app).open()
+      if (path === ALIVE) headers["Holt-Session"] = await pageSession(app).open(action)
       if (method !== "POST") headers["If-Match"] = (await api.request("HEAD", url(s))).etag
-      await api.write(method, url(s), { body, headers })
+      await api.write(method, url(s), { action, body, headers })
     } catch (err) {
       const { code } = asProblem(err)
-      if (steps[current] !== s || (code !== "node_exists" && (code !== "no_node" || method !== "DELETE"))) return shell.showError(err)
+      if (steps[current] !== s || (code !== "node_exists" && (code !== "no_node" || method !== "DELETE"))) throw err
       // The step is already done. Its event was lost in a reset, or is queued while updates are paused.
       unseen.add(current++)
       draw()
@@ -55,8 +56,9 @@ export function createTour(app, leave) {
   function controls(step) {
     const [, label, , path, method, headers, data] = step
     const command = curl(method, url(step), { headers, data })
+    const onclick = () => actWithToast(app, (action) => run(action, step))
     return [
-      h("button", { type: "button", class: "main", onclick: () => run(step) }, label),
+      h("button", { type: "button", class: "main", onclick }, label),
       h("pre", { tabindex: 0, "aria-label": "With curl" }, path === ALIVE ? curlInSession(api, command) : command),
       path === ALIVE && h("p", { class: "quiet" }, SESSION_REMARK),
     ]

@@ -58,7 +58,7 @@ export function treeView(app, address) {
   ])
   const goTo = h("button", { type: "button", class: "search", title: "Go to a path, or search: Ctrl+K or ⌘K", onclick: () => openPalette(app) }, icon("search"), "Search")
   const createButton = h("button", { type: "button", class: "writes", "aria-label": "Create a znode", onclick: async () => createDialog(app, await targetPath()) }, icon("plus"), "Create")
-  const importButton = iconButton("upload", "Import", async () => importDialog(app, await targetPath()), "writes")
+  const importButton = iconButton("import", "Import", async () => importDialog(app, await targetPath()), "writes")
   const left = h("section", { class: "treepane", id: uniqueId("tree"), "aria-label": "Tree" }, h("h2", { class: "sr-only" }, "Tree"),
     h("div", { class: "bar" }, goTo, createButton, importButton, sortButton), marks, tree.element, status)
   const back = button("Back to the tree", () => { element.dataset.pane = "tree"; tree.element.focus() })

@@ -1,7 +1,58 @@
-// Completes the clicks that a browser drops because a live update has moved the control away from the mouse pointer.
+// Follows clicks and key presses. It records when each began, and completes the clicks that a browser drops because a
+// live update has moved the control away from the mouse pointer.
 
 const CONTROLS = "a, button, summary, label, [role=treeitem], .inline-value > .preview"
 const MAX_DRIFT = 5 // px that the pointer may move during a click
+
+/** A click or a key press. beganAt is on the clock of performance.now. isRepeated is true for the second click of a
+ * double click, and for the repetitions of a key that is held.
+ * @typedef {{beganAt: number, isRepeated: boolean}} Gesture */
+
+/** Stands for a click without a press, as from a screen reader. @type {Gesture} */
+const INSTANT = { beganAt: Infinity, isRepeated: false }
+let gesture = INSTANT
+
+/** Returns the gesture whose event is being handled. Call it before the first await. */
+export const currentGesture = () => gesture
+
+/** Keeps currentGesture up to date. It uses the timestamps of the events, because a busy page handles them late. */
+export function trackGestures() {
+  let pointerDownAt = Infinity
+  let spaceDownAt = Infinity
+  /** @param {number} beganAt @param {boolean} isRepeated */
+  function setGesture(beganAt, isRepeated) {
+    const latest = { beganAt, isRepeated }
+    gesture = latest
+    setTimeout(() => {
+      if (gesture === latest) gesture = INSTANT
+    })
+  }
+  /** @param {KeyboardEvent} e */
+  function onKey(e) {
+    if (e.key === " " && !e.repeat) spaceDownAt = e.timeStamp
+    setGesture(e.timeStamp, e.repeat)
+  }
+  function endPress() {
+    const ended = pointerDownAt
+    setTimeout(() => {
+      if (pointerDownAt === ended) pointerDownAt = Infinity
+    })
+  }
+  addEventListener("keydown", onKey, true)
+  addEventListener("keypress", onKey, true)
+  // The space bar activates a button when it is released.
+  addEventListener("keyup", (e) => {
+    if (e.key === " ") setGesture(spaceDownAt, false)
+  }, true)
+  addEventListener("pointerdown", (e) => {
+    pointerDownAt = e.timeStamp
+  }, true)
+  addEventListener("click", (e) => {
+    if (e.detail > 0) setGesture(pointerDownAt, e.detail > 1)
+  }, true)
+  addEventListener("pointercancel", endPress, true)
+  addEventListener("mouseup", endPress) // This phase follows that of completeClicks, whose click belongs to the press.
+}
 
 /** @param {{x: number, y: number}} press @param {MouseEvent} release */
 const hasMoved = ({ x, y }, release) => Math.hypot(release.clientX - x, release.clientY - y) > MAX_DRIFT

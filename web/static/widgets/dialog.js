@@ -1,16 +1,22 @@
 // Modal dialogs. Escape closes a dialog, and the focus returns to the element that had it before.
 
 import { h, fill, uniqueId } from "./dom.js"
+import { currentGesture } from "./clicks.js"
+import { act } from "./plan.js"
 import { visible } from "../connection/path.js"
-import { asProblem, Problem, problemBox, errorMessage } from "../connection/problems.js"
+import { Problem, problemBox, errorMessage, retryMessage } from "../connection/problems.js"
 
-/** @typedef {object} DialogButton
+/** Runs when a button is pressed, with the plan that the dialog shows. The dialog closes afterwards, unless the
+ * function returns false or throws an error, which is then shown.
+ * @template [T=unknown]
+ * @typedef {(action: Action, plan: T) => void | boolean | Promise<void | boolean>} DialogAction */
+
+/** @template [T=unknown]
+ * @typedef {object} DialogButton
  * @property {string} label
  * @property {"main" | "danger" | "plain"} [kind]
  * @property {boolean} [focused] whether the button has the focus when the dialog opens
- * @property {() => boolean} [possible] the button looks disabled if this returns false after an action or a hold
- * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes afterwards, unless run returns
- *   false or throws an error, which is then shown */
+ * @property {DialogAction<T>} run */
 
 /** A dialog as the router sees it. isBusy reports whether one of its actions is running.
  * @typedef {{unsavedWork: () => string, isBusy: () => boolean, close: () => void}} OpenDialog */
@@ -25,51 +31,79 @@ export function outdateDialogs() {
 
 /** Opens a dialog. Enter activates the first button of kind main or danger. guard describes the work that closing the
  * dialog would lose, or returns "". A dialog that depends on no data that was read sets neverOutdated.
- * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void,
- *   closeLabel?: string, neverOutdated?: boolean}} d */
+ * If the dialog has a preview, its buttons act only on the plan that is shown. Closing it cancels a running action.
+ * @template T
+ * @param {{title: string, body: any[], buttons: DialogButton<T>[], preview?: import("./plan.js").Preview<T>,
+ *   wide?: boolean, guard?: () => string, closed?: () => void, closeLabel?: string, neverOutdated?: boolean}} d */
 export function openDialog(d) {
+  const { preview } = d
   const error = h("p", { class: "error", role: "alert" })
+  const status = h("p", { class: "dialog-status", role: "status" })
   const heading = h("h2", { id: uniqueId("dialog") }, d.title)
   /** @type {HTMLButtonElement[]} */
   const buttons = []
+  const stop = new AbortController()
+  const control = {
+    signal: stop.signal,
+    unresolved: new Map(),
+    onRetry: (/** @type {Problem} */ problem) => showStatus(retryMessage(problem)),
+  }
   let busy = false
   /** @type {OpenDialog} */
   const handle = { unsavedWork: () => d.guard?.() || "", isBusy: () => busy, close }
-  /** @param {boolean} value */
-  function setBusy(value) {
-    busy = value
-    for (const [i, e] of buttons.entries()) e.ariaDisabled = busy || d.buttons[i].possible?.() === false ? "true" : null
+  /** Shows the progress of the running action. @param {string} text */
+  function showStatus(text) {
+    if (status.textContent !== text) status.textContent = text // screen readers announce every assignment
   }
-  /** @param {DialogButton} b */
-  async function press(b) {
+  function updateButtons() {
+    const isDisabled = busy || (preview && preview.value === undefined)
+    for (const button of buttons) button.ariaDisabled = isDisabled ? "true" : null
+  }
+  /** Runs the action of a control in the dialog. @param {DialogAction<T>} run */
+  async function press(run) {
     if (busy) return
-    setBusy(true)
-    fill(error)
+    let isDone = false
     try {
-      if (element.dataset.outdated && !d.neverOutdated) throw new Problem({ code: "replaced" })
-      if ((await b.run()) !== false) close()
+      await act(control, async (action) => {
+        busy = true
+        updateButtons()
+        fill(error)
+        if (element.dataset.outdated && !d.neverOutdated) throw new Problem({ code: "replaced" })
+        isDone = (await run(action, /** @type {T} */ (preview?.take()))) !== false
+      })
+      if (isDone) close()
     } catch (err) {
       if (element.isConnected) fill(error, errorMessage(err))
       // The dialog was closed while the action was running, so report the error in a new one.
-      else if (asProblem(err).code !== "cancelled") openDialog({ title: d.title, body: [problemBox(err)], buttons: [] })
+      else openDialog({ title: d.title, body: [problemBox(err)], buttons: [] })
     } finally {
-      setBusy(false)
+      busy = false
+      updateButtons()
+      showStatus("")
     }
   }
   const first = d.buttons.find((b) => b.kind === "main" || b.kind === "danger")
   for (const b of d.buttons) {
-    buttons.push(h("button", { type: b === first ? "submit" : "button", class: b.kind || "plain", autofocus: b.focused, onclick: b === first ? null : () => press(b) }, b.label))
+    const type = b === first ? "submit" : "button"
+    const onclick = b === first ? null : () => press(b.run)
+    buttons.push(h("button", { type, class: b.kind || "plain", autofocus: b.focused, onclick }, b.label))
   }
-  const form = h("form", { method: "dialog", onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); if (first) press(first) } },
+  /** @param {Event} e */
+  function onSubmit(e) {
+    e.preventDefault()
+    if (first) void press(first.run)
+  }
+  // The first click of a double click may have moved this button under the pointer.
+  const onCancelClick = () => currentGesture().isRepeated || cancel()
+  const closeLabel = d.closeLabel || (d.buttons.length ? "Cancel" : "Close")
+  const form = h("form", { method: "dialog", onsubmit: onSubmit, oninput: () => preview?.followInputs() },
     heading, h("div", { class: "dialog-body" }, d.body), error,
-    h("div", { class: "dialog-buttons" }, buttons,
-      h("button", { type: "button", class: "plain", onclick: cancel }, d.closeLabel || (d.buttons.length ? "Cancel" : "Close"))))
+    h("div", { class: "dialog-buttons" }, status, buttons,
+      h("button", { type: "button", class: "plain", onclick: onCancelClick }, closeLabel)))
   const element = h("dialog", { class: d.wide ? "wide" : null, "aria-labelledby": heading.id, oncancel: (/** @type {Event} */ e) => { e.preventDefault(); cancel() }, onclose: close,
     onkeydown: onKey }, form)
   /** @param {KeyboardEvent} e */
   function onKey(e) {
-    // Holding the key that opened the dialog must not confirm it.
-    if (e.key === "Enter" && e.repeat && buttons.some((b) => b === e.target)) e.preventDefault()
     // Browsers fire the cancel event only for the first of two consecutive Escape presses.
     if (e.key === "Escape" && !e.isComposing) {
       e.preventDefault()
@@ -85,6 +119,8 @@ export function openDialog(d) {
     if (!element.isConnected) return
     element.close()
     element.remove()
+    stop.abort()
+    preview?.close()
     d.closed?.()
   }
   document.body.append(element)
@@ -92,10 +128,9 @@ export function openDialog(d) {
   element.showModal()
   const focus = /** @type {HTMLElement | null} */ (element.querySelector("[autofocus]") || element.querySelector(".dialog-body :is(input, select, textarea, button)"))
   focus?.focus()
-  /** Disables the buttons until the promise settles. @param {Promise<void>} work */
-  function hold(work) {
-    setBusy(true)
-    work.finally(() => setBusy(false))
+  if (preview) {
+    preview.onChange = updateButtons
+    void preview.refresh()
   }
-  return { element, close, hold, showError: (/** @type {string} */ text) => fill(error, visible(text)) }
+  return { element, close, press, showStatus, showError: (/** @type {string} */ text) => fill(error, visible(text)) }
 }

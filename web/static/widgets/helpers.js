@@ -107,8 +107,11 @@ export const fetchLimits = (app) => app.api.get("/v1/limits")
 export const txnUrl = (app) => app.api.url("/v1/txn")
 
 /** Applies ops atomically, on behalf of the session if one is given.
- * @param {App} app @param {any[]} ops @param {string} [session] */
-export const txn = (app, ops, session) => app.api.write("POST", txnUrl(app), { json: { ops }, headers: session ? { "Holt-Session": session } : {}, timeout: 60000 })
+ * @param {App} app @param {Action} action @param {any[]} ops @param {string} [session] */
+export function txn(app, action, ops, session) {
+  const headers = session ? { "Holt-Session": session } : undefined
+  return app.api.write("POST", txnUrl(app), { action, json: { ops }, headers, timeout: 60000 })
+}
 
 /** Runs read-only ops against a single state of the tree. @param {App} app @param {any[]} ops */
 export async function readTxn(app, ops) {

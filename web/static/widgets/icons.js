@@ -7,6 +7,7 @@ const paths = {
   close: "m4 4 8 8m0-8-8 8",
   copy: "M6 6h8v8H6zM3.5 10H2V2h8v1.5",
   edit: "m2.5 13.5.5-3 8-8L13.5 5l-8 8zM9.5 4 12 6.5",
+  import: "M4.5 6V2h6l3 3v9h-9v-2M1.5 9H9M7 7l2 2-2 2",
   more: "M2.6 7.6h.8v.8h-.8zm5 0h.8v.8h-.8zm5 0h.8v.8h-.8z",
   options: "M2 5h7m3 0h2M2 11h2m3 0h7M9 3h3v4H9zM4 9h3v4H4z",
   plus: "M8 3v10M3 8h10",

@@ -17,17 +17,24 @@ const UNITS = { hours: 36e5, seconds: 1e3, minutes: 6e4, days: 864e5 }
  * @param {string} dir @param {string} name */
 export const fullPath = (dir, name) => name.startsWith("/") ? name : join(dir.replace(/\/+$/, "") || "/", name)
 
-/** Creates a znode. If its parent is missing, offers to create the parent too. In a transaction, the create must be the
- * first op.
- * @param {string} path @param {(parents: boolean) => Promise<void>} create */
-export async function withParents(path, create) {
+/** Creates a znode, and returns true. If its parent is missing, offers to create the parent too, and returns false.
+ * In a transaction, the create must be the first op.
+ * @param {Action} action @param {string} path
+ * @param {(action: Action, parents: boolean) => Promise<void>} create
+ * @param {() => void} [onAccepted] called once the znode has been created with its parents */
+export async function withParents(action, path, create, onAccepted) {
   try {
-    await create(false)
+    await create(action, false)
+    return true
   } catch (err) {
     const { code, body } = asProblem(err)
-    if (code !== "no_node" || body.failed > 0) throw err
-    openDialog({ title: "The parent is missing", body: [h("p", null, `${visible(parent(path))} does not exist. Missing parents are created empty.`)],
-      buttons: [{ label: "Create with parents", kind: "main", run: () => create(true) }] })
+    if (code !== "no_node" || body.failed > 0 || action.signal.aborted) throw err
+    openDialog({
+      title: "The parent is missing",
+      body: [h("p", null, `${visible(parent(path))} does not exist. Missing parents are created empty.`)],
+      buttons: [{ label: "Create with parents", kind: "main", run: (next) => create(next, true).then(onAccepted) }],
+    })
+    return false
   }
 }
 
@@ -60,7 +67,8 @@ export function createDialog(app, parentPath, preset = {}) {
 
   function readForm() {
     const path = fullPath(dir.value, name.value), ms = Math.round(Number(ttl.value) * Number(unit.value))
-    return { path, ms, body: file.files?.[0] || data.value, url: app.api.url("/v1/znodes", path, { mode: mode.value, ttl: modeHas("ttl") && `${ms}ms`, parents: parents.box.checked }) }
+    const query = { mode: mode.value, ttl: modeHas("ttl") && `${ms}ms`, parents: parents.box.checked }
+    return { path, ms, query, body: file.files?.[0] || data.value, url: app.api.url("/v1/znodes", path, query) }
   }
   /** @param {string} path */
   async function drawAccess(path) {
@@ -84,28 +92,27 @@ export function createDialog(app, parentPath, preset = {}) {
     if (modeHas("ephemeral")) box.say(curlInSession(app.api, command), h("p", null, SESSION_REMARK))
     else box.say(command)
   }
-  async function create() {
-    const { path, ms, url, body } = readForm(), sequential = modeHas("sequential")
+  /** @param {Action} action @returns {Promise<boolean>} */
+  async function submit(action) {
+    const { path, ms, query, body } = readForm()
+    const sequential = modeHas("sequential")
+    const ephemeral = modeHas("ephemeral")
+    const otherSession = sessionChoice.value && id.value.trim()
     rejectIf(name, !name.value && !sequential && "Enter a name.")
     rejectIf(pathError(dir.value) && !name.value.startsWith("/") ? dir : name, pathError(sequential ? path + "0" : path))
     rejectIf(ttl, modeHas("ttl") && !(ms > 0) && "The TTL must be greater than 0.")
     rejectIf(id, modeHas("ephemeral") && sessionChoice.value && !/^\s*\S{32}\s*$/.test(id.value) && "A session ID has 32 characters.")
     const bytes = new Blob([body]).size, maxBytes = (await fetchLimits(app)).data_bytes
     rejectIf(data, bytes > maxBytes && `The data is ${size(bytes)}; the limit is ${size(maxBytes)}.`)
-    /** @type {Record<string, string>} */
-    const headers = { "Content-Type": "application/octet-stream" }
-    if (modeHas("ephemeral")) headers["Holt-Session"] = sessionChoice.value ? id.value.trim() : await own.open()
-    const created = await (await app.api.write("POST", url, { headers, body })).json()
-    toastSuccess(app, sequential ? `Created as ${base(created.path)}.` : `${created.path} created.`)
-    showZnode(app, created.path)
-  }
-  async function submit() {
-    await withParents(readForm().path, async (accepted) => {
-      parents.box.checked ||= accepted
-      await create()
-      dialog.close()
-    })
-    return false // the form keeps its input while the parents are offered
+    return withParents(action, path, async (attempt, withMissing) => {
+      /** @type {Record<string, string>} */
+      const headers = { "Content-Type": "application/octet-stream" }
+      if (ephemeral) headers["Holt-Session"] = otherSession || await own.open(attempt)
+      const url = app.api.url("/v1/znodes", path, { ...query, parents: query.parents || withMissing })
+      const created = await (await app.api.write("POST", url, { action: attempt, headers, body })).json()
+      toastSuccess(app, sequential ? `Created as ${base(created.path)}.` : `${created.path} created.`)
+      showZnode(app, created.path)
+    }, dialog.close)
   }
   const dialog = openDialog({
     title: "Create a znode", neverOutdated: true, buttons: [{ label: "Create", kind: "main", run: submit }],

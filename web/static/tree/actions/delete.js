@@ -1,12 +1,15 @@
 // The dialog for deleting znodes.
 
 import { readEach } from "../../connection/reads.js"
-import { curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showZnode, progress } from "../../widgets/helpers.js"
+import {
+  curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showZnode,
+} from "../../widgets/helpers.js"
 import { curl, holtCommand } from "../../connection/curl.js"
-import { field, fill, h } from "../../widgets/dom.js"
+import { field, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
-import { asProblem, problemBox, errorMessage } from "../../connection/problems.js"
+import { Preview } from "../../widgets/plan.js"
+import { asProblem, errorMessage } from "../../connection/problems.js"
 import { readStats, subtreeSize, localError, topmost } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
 import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
@@ -55,15 +58,17 @@ function request(app, items) {
   return ["POST", txnUrl(app), { json: { ops: items.map((i) => ({ op: "delete", path: i.path, version: i.stat.version, czxid: i.stat.czxid, ...(i.descendants && { recursive: true }) })) } }]
 }
 
-/** Deletes each batch atomically. Continues after a rejected batch, and stops when the dialog is closed.
- * @param {App} app @param {DeleteTarget[][]} batches @param {ReturnType<typeof openDialog>} d */
-async function deleteAll(app, batches, d) {
+/** Deletes each batch atomically. Continues after a rejected batch, and stops when the action is cancelled.
+ * @param {App} app @param {Action} action @param {DeleteTarget[][]} batches
+ * @param {(text: string) => void} onProgress */
+async function deleteAll(app, action, batches, onProgress) {
   const deleted = /** @type {DeleteTarget[]} */ ([]), unknown = /** @type {DeleteTarget[]} */ ([]), failures = []
   for (const [i, batch] of batches.entries()) {
-    if (!d.element.isConnected) break
-    if (i) d.showError(`${i} of ${batches.length} …`)
+    if (action.signal.aborted) break
+    if (i) onProgress(`${i} of ${batches.length} …`)
     try {
-      await app.api.write(...request(app, batch))
+      const [method, url, options] = request(app, batch)
+      await app.api.write(method, url, { ...options, action })
       deleted.push(...batch)
     } catch (err) {
       failures.push({ path: batch[0].path, err })
@@ -81,52 +86,56 @@ export function deleteDialog(app, paths) {
   if (!checkWritable(app)) return
   const tops = topmost(paths)
   if (tops.includes("/")) return void app.shell.toast("The root cannot be deleted.")
-  const body = h("div", null, progress())
-  const box = curlBox(), confirmation = input("")
-  let items = /** @type {DeleteTarget[]} */ ([]), word = "", fits = true, undoable = true
+  const box = curlBox()
+  const confirmation = input("")
+  const preview = new Preview(summarize)
 
-  /** Refreshes the summary. */
-  function refresh() {
-    items = []
-    return draw().catch((err) => fill(body, problemBox(err, () => d.hold(refresh()))))
-  }
-  async function draw() {
-    const found = await inspect(app, tops)
-    const [limits, owners] = await Promise.all([fetchLimits(app), ephemeralOwners(app, found)])
-    items = found
+  async function summarize() {
+    const items = await inspect(app, tops)
+    const [limits, owners] = await Promise.all([fetchLimits(app), ephemeralOwners(app, items)])
     const n = total(items), bytes = items.reduce((s, x) => s + x.bytes, 0), name = base(items[0]?.path || "")
     const huge = items.find((x) => x.descendants >= limits.tree_delete)
-    fits = n <= limits.tree_delete && items.length <= limits.txn_ops
-    undoable = n <= UNDO_LIMITS.znodes && bytes <= UNDO_LIMITS.bytes
-    word = n === items.length ? "" : items.length === 1 && name === visiblePath(name) && name.length <= NAME_LIMIT ? name : String(n)
-    confirmation.value = ""
+    const fits = n <= limits.tree_delete && items.length <= limits.txn_ops
+    const undoable = n <= UNDO_LIMITS.znodes && bytes <= UNDO_LIMITS.bytes
+    const isTypable = items.length === 1 && name === visiblePath(name) && name.length <= NAME_LIMIT
+    const word = n === items.length ? "" : isTypable ? name : String(n)
     const notes = [
       ephemeralsWarning(owners),
       word && "Znodes added or changed below it in the meantime are deleted too.",
       !undoable && "This delete is too large to undo. The History tab of the parent can restore it while the history retains it.",
       !fits && !huge && "The znodes do not fit in one transaction, so they are deleted one by one.",
     ]
-    fill(body, h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
+    const content = [h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
       pathList(items.map((x) => x.path + (x.descendants ? ` and ${count(x.descendants)} below` : ""))), notes.map((t) => t && h("p", { class: "notice" }, t)),
       huge ? h("div", { class: "problem" }, pathText(huge.path), ` is too large: the limit is ${count(limits.tree_delete)} znodes. This command deletes it in steps, not atomically: `,
         h("code", null, holtCommand(app.api, "rm", "-r", "--batch", huge.path)))
-        : word && field(["Type ", h("kbd", null, word), " to delete"], confirmation))
-    if (huge) items = []
-    box.say(...(items.length ? [curl(...request(app, items))] : []))
-    if (word) confirmation.focus()
+        : word && field(["Type ", h("kbd", null, word), " to delete"], confirmation)]
+    const value = n && !huge ? { items, word, fits, undoable } : undefined
+    function onShown() {
+      box.say(...(value ? [curl(...request(app, items))] : []))
+      confirmation.value = ""
+      if (word) confirmation.focus()
+    }
+    return { content, value, onShown }
   }
 
-  async function run() {
-    if (!items.length) throw localError("Cannot delete: see the message above.")
+  /** @param {Action} action @param {{items: DeleteTarget[], word: string, fits: boolean, undoable: boolean}} plan */
+  async function run(action, { items: all, word, fits, undoable }) {
     rejectIf(confirmation, confirmation.value !== word && `Type ${word} to confirm.`)
-    const all = items
-    let copy = undoable ? await readUndoEntry(app, all).catch(async (err) => { await refresh(); throw err }) : null
+    const { turn } = app.api
+    let copy = !undoable ? null : await readUndoEntry(app, all).catch(async (err) => {
+      await preview.refresh()
+      throw err
+    })
+    if (action.signal.aborted) return
     if (copy) {
       const { usable, warning } = checkUndoEntry(copy)
       if (warning && !confirm(`${visible(warning)}\n\nDelete anyway?`)) throw localError("Nothing was deleted.")
       if (!usable) copy = null
     }
-    const { deleted, unknown, failures } = await deleteAll(app, fits ? [all] : all.map((i) => [i]), d)
+    const batches = fits ? [all] : all.map((i) => [i])
+    const { deleted, unknown, failures } = await deleteAll(app, action, batches, d.showStatus)
+    if (turn.signal.aborted) return // The copies are not for the next user.
     const undoFor = (/** @type {DeleteTarget[]} */ batch) => copy && { ...copy, trees: copy.trees.filter((t) => batch.find((i) => i.path === t[0].path)) }
     const deletedAncestor = (/** @type {string} */ p) => deleted.find((i) => isBelow(p, i.path))
     unmark(app, deletedAncestor)
@@ -135,13 +144,13 @@ export function deleteDialog(app, paths) {
     const here = app.route.address.section === "tree" && deletedAncestor(app.route.address.path)
     if (here) showZnode(app, parent(here.path))
     if (!failures.length) return
-    await refresh()
+    await preview.refresh()
     throw fits ? failures[0].err : localError(`${deleted.length} of ${all.length} deleted. ${failures.slice(0, 5).map((r) => `${r.path}: ${errorMessage(r.err)}`).join(" ")}`)
   }
   const d = openDialog({
     title: tops[1] ? `Delete ${tops.length} znodes` : "Delete a znode",
-    body: [body, box.element],
-    buttons: [{ label: "Delete", kind: "danger", run, possible: () => items.length > 0 }],
+    preview,
+    body: [preview.element, box.element],
+    buttons: [{ label: "Delete", kind: "danger", run }],
   })
-  d.hold(refresh())
 }

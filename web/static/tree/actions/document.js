@@ -46,10 +46,12 @@ export async function planDocument(app, write) {
   return JSON.parse(await response.text(), keepSpelling)
 }
 
-/** Applies a document that has a base in one transaction, and offers to undo it. @param {App} app @param {DocumentWrite} write */
-export async function applyDocument(app, write) {
+/** Applies a document that has a base in one transaction, and offers to undo it.
+ * @param {App} app @param {Action} action @param {DocumentWrite} write */
+export async function applyDocument(app, action, write) {
   const { path, base, document } = write
-  const { transaction } = await (await app.api.write("PATCH", urlOf(app, write), { json: { base, document }, timeout: TIMEOUT })).json()
+  const options = { action, json: { base, document }, timeout: TIMEOUT }
+  const { transaction } = await (await app.api.write("PATCH", urlOf(app, write), options)).json()
   if (!transaction) return void toastSuccess(app, `${visiblePath(path)} already has these values.`)
   toastSuccess(app, `${visiblePath(path)} updated in one transaction.`,
     { ms: UNDO_MS, action: { label: "Undo…", run: () => undoTransactionDialog(app, path, transaction, () => {}) } })

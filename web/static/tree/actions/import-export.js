@@ -2,11 +2,14 @@
 
 import { aclChange, createdAcl } from "../../access/acl-change.js"
 import { Withheld } from "../../connection/acl.js"
-import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "../../widgets/helpers.js"
+import {
+  button, checkbox, curlBox, toastSuccess, input, checkWritable, pathList, pathText, progress,
+} from "../../widgets/helpers.js"
 import { curl } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { download, saveBlob } from "../../widgets/download.js"
+import { Preview } from "../../widgets/plan.js"
 import { readEach } from "../../connection/reads.js"
 import { linesOf } from "../../connection/search.js"
 import { base, isBelow, join, pathError, visible } from "../../connection/path.js"
@@ -18,8 +21,6 @@ import { valueChange } from "./value-change.js"
 
 // Rows per page of the preview.
 const PAGE = 200
-// The pause in typing after which a document is planned again.
-const TYPING_MS = 200
 const PROGRESS_MS = 1500
 // How long the warning about an incomplete export is shown.
 const WARNING_MS = 60000
@@ -76,6 +77,15 @@ export function exportSelection(app, paths) {
   })
 }
 
+/** A file to import. It is a document if it has content, and otherwise an export of trees, whose paths are below root.
+ * @typedef {{name: string, content: string, trees: TreeLine[][], root: string}} ImportSource */
+
+/** The import of an export. state is that of its preview, and is needed only to replace znodes.
+ * @typedef {{trees: TreeLine[][], move: PathToPath, replace: boolean, state?: string}} TreesPlan */
+
+/** @typedef {TreesPlan | import("./document.js").DocumentWrite} ImportPlan */
+/** @typedef {import("../../widgets/plan.js").PreviewResult<ImportPlan>} ImportResult */
+
 /** Reads a file. It parses an export, and leaves a document to the server. @param {File} file */
 async function readFile(file) {
   const tooLarge = "The file is too large for the browser. Use holt import."
@@ -91,9 +101,8 @@ async function readFile(file) {
 }
 
 /** Previews an import. state identifies the versions of the existing znodes, so that the caller can detect changes.
- * @param {App} app @param {TreeLine[][]} trees @param {PathToPath} move @param {boolean} replace
- * @param {AbortSignal} signal */
-async function buildPreview(app, trees, move, replace, signal) {
+ * @param {App} app @param {TreesPlan} plan @param {AbortSignal} signal */
+async function buildPreview(app, { trees, move, replace }, signal) {
   const previews = await readEach(trees, async (t) => {
     const existing = await readTree(app, move(t[0].path), { signal }).catch((err) => {
       if (err instanceof Problem && err.code === "no_node") return { lines: [] }
@@ -108,10 +117,14 @@ async function buildPreview(app, trees, move, replace, signal) {
   return { rows: list(previews.flatMap((p) => p.rows)), state: JSON.stringify([replace, previews.map((p) => p.state)]) }
 }
 
-/** Imports each subtree at its path and returns a summary with the server's warnings.
- * @param {App} app @param {{tree: TreeLine[], path: string, url: string}[]} plan
- * @param {(text: string) => void} onProgress @param {AbortSignal} signal */
-async function load(app, plan, onProgress, signal) {
+/** @param {App} app @param {TreesPlan} plan @param {TreeLine[]} tree */
+const importUrl = (app, { move, replace }, tree) =>
+  app.api.url("/v1/tree", move(tree[0].path), { parents: true, replace })
+
+/** Imports each subtree at its path and returns a summary with the server's warnings. Cancelling aborts the request in
+ * flight, which stops the server between two of its transactions.
+ * @param {App} app @param {Action} action @param {TreesPlan} plan @param {(text: string) => void} onProgress */
+async function load(app, action, plan, onProgress) {
   const sum = /** @type {ImportCounts} */ ({ made: 0, changed: 0, same: 0, kept: 0, skipped: 0 })
   const add = (/** @type {any} */ counts) => { for (const k in sum) sum[k] += counts?.[k] || 0 }
   const summary = () => Object.entries(sum).map(([name, n]) => `${count(n)} ${COUNT_LABELS[name] || name}`).join(", ") + ". "
@@ -120,9 +133,10 @@ async function load(app, plan, onProgress, signal) {
   const timer = setInterval(() => subtreeSize(app, at).then((n) => onProgress(`Importing… ${at} has ${plural(n.znodes, "znode")} so far.`), () => {}), PROGRESS_MS)
   try {
     onProgress("Loading…")
-    for (const { tree, path, url } of plan) {
-      at = path
-      const result = await (await app.api.write("PUT", url, { body: ndjson(tree), timeout: LOAD_MS, signal })).json()
+    for (const tree of plan.trees) {
+      at = plan.move(tree[0].path)
+      const options = { action, body: ndjson(tree), timeout: LOAD_MS, signal: action.signal }
+      const result = await (await app.api.write("PUT", importUrl(app, plan, tree), options)).json()
       add(result)
       warnings.push(...result.warnings || [])
     }
@@ -135,139 +149,143 @@ async function load(app, plan, onProgress, signal) {
   }
 }
 
+/** Reads a file, or returns the element that says why it cannot be imported.
+ * @param {File} file @returns {Promise<{source?: ImportSource, problem?: HTMLElement}>} */
+async function readSource(file) {
+  try {
+    const { trees, errors, content = "" } = await readFile(file)
+    if (errors.length) {
+      const rows = errors.map((m) => h("li", null, `Line ${m.line}: `, visible(m.text)))
+      return { problem: h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, rows)) }
+    }
+    const root = content ? "/" : commonAncestor(trees.map((t) => t[0].path))
+    return { source: { name: file.name, content, trees, root } }
+  } catch (err) {
+    const reason = err instanceof Error ? err.message : ""
+    return { problem: problemBox(err instanceof Problem ? err : localError(`The file cannot be read: ${reason}`)) }
+  }
+}
+
 /** Opens the dialog for importing a file at or below a znode. @type {OnPath} */
 export function importDialog(app, path) {
   if (!checkWritable(app)) return
-  const box = curlBox(), view = h("div", null), stop = new AbortController()
-  const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = checkbox("Replace data and ACLs that differ")
+  const box = curlBox()
+  const file = h("input", { type: "file", onchange: choose })
+  const to = input(path)
+  const replace = checkbox("Replace data and ACLs that differ")
   const typed = checkbox("Keep quoted numbers and lists as strings (values=typed)")
   const slashes = checkbox("Keep a key such as text/html in one znode (slashes=escape)")
-  let trees = /** @type {TreeLine[][]} */ ([]), from = "/", latest = 0, loading = false
-  // The state that the visible preview is based on, or "" if there is no preview.
-  let previewState = ""
-  // The content of the file if it is a document, and the write that applies the plan that is shown for it.
-  let content = "", planned = /** @type {import("./document.js").DocumentWrite | null} */ (null)
+  let chosen = /** @type {{file?: File, source?: ImportSource, problem?: HTMLElement}} */ ({})
+  let loading = false
   let result = /** @type {any[] | null} */ (null)
-  const move = (/** @type {string} */ p) => pathMapper(from, to.value)(p)
-  const url = (/** @type {TreeLine[]} */ t) => app.api.url("/v1/tree", move(t[0].path), { parents: true, replace: replace.box.checked })
+  const inputs = () => [file.files?.[0], to.value, replace.box.checked, typed.box.checked, slashes.box.checked]
+  const preview = new Preview(makePlan, inputs)
 
   async function choose() {
-    const f = file.files?.[0]
-    if (!f) return
-    const id = ++latest
-    trees = []
-    content = ""
-    planned = null
+    const picked = file.files?.[0]
+    void preview.refresh()
+    const read = picked && await readSource(picked)
+    if (picked !== file.files?.[0]) return
+    chosen = { file: picked, ...read }
+    const { content = "", trees = [], root = "/" } = chosen.source || {}
     slashes.box.checked = false
     typed.box.checked = true
-    typed.element.hidden = slashes.element.hidden = true
-    fill(view, progress())
-    try {
-      const read = await readFile(f)
-      if (id !== latest) return // another file was chosen
-      if (read.errors.length) {
-        return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.errors.map((m) => h("li", null, `Line ${m.line}: `, visible(m.text))))))
-      }
-      trees = read.trees
-      content = read.content || ""
-    } catch (err) {
-      if (id !== latest) return
-      return fill(view, problemBox(err instanceof Problem ? err : localError(`The file cannot be read: ${err instanceof Error ? err.message : ""}`)))
-    }
-    replace.element.hidden = !!content
+    replace.element.hidden = !trees.length
     typed.element.hidden = !/["']/.test(content)
     slashes.element.hidden = !content.includes("/")
-    if (content) return preview()
-    from = commonAncestor(trees.map((t) => t[0].path))
-    to.value = from === "/" ? path : isBelow(path, from) || isBelow(from, path) ? from : join(path, base(from))
-    await preview()
+    const isRelated = isBelow(path, root) || isBelow(root, path)
+    if (trees.length) to.value = root === "/" ? path : isRelated ? root : join(path, base(root))
+    await preview.refresh()
   }
-  async function previewDocument() {
-    const id = ++latest, name = file.files?.[0]?.name || "FILE"
-    const write = { path: to.value, document: content, json: /\.json$/i.test(name),
-      values: typed.box.checked ? "typed" : "", slashes: slashes.box.checked ? "escape" : "" }
-    clearTimeout(typingTimer)
-    planned = null
+  /** @param {AbortSignal} signal @returns {Promise<ImportResult>} */
+  async function makePlan(signal) {
+    const { source, problem } = chosen
+    box.say()
+    if (chosen.file !== file.files?.[0]) return { content: progress() }
+    if (!source) return { content: problem || h("p", { class: "quiet" }, "Choose a file to see its preview.") }
+    if (pathError(to.value)) return { content: h("p", { class: "problem" }, pathError(to.value)) }
+    return source.content ? planForDocument(source) : planForTrees(source, signal)
+  }
+  /** @param {ImportSource} source @returns {Promise<ImportResult>} */
+  async function planForDocument({ name, content }) {
+    const write = {
+      path: to.value,
+      document: content,
+      json: /\.json$/i.test(name),
+      values: typed.box.checked ? "typed" : "",
+      slashes: slashes.box.checked ? "escape" : "",
+    }
     box.say(documentCurl(app, write, name))
-    try {
-      if (pathError(write.path)) throw localError(pathError(write.path))
-      const plan = await planDocument(app, write)
-      if (id !== latest) return
-      if (plan.changes.length) planned = { ...write, base: plan.base }
-      fill(view, planView(plan), h("p", { class: "quiet" }, "Znodes that the file does not mention are kept."))
-    } catch (err) {
-      if (id === latest) fill(view, problemBox(err, preview))
+    const plan = await planDocument(app, write)
+    return {
+      content: [planView(plan), h("p", { class: "quiet" }, "Znodes that the file does not mention are kept.")],
+      value: plan.changes.length ? { ...write, base: plan.base } : undefined,
     }
   }
-  async function importDocument() {
-    if (!planned) {
-      await previewDocument()
-      throw localError(planned ? "Check the plan, and then import again." : "Cannot import: see the message above.")
-    }
+  /** @param {ImportSource} source @param {AbortSignal} signal @returns {Promise<ImportResult>} */
+  async function planForTrees({ name, trees, root }, signal) {
+    const plan = { trees, move: pathMapper(root, to.value), replace: replace.box.checked }
+    box.say(...trees.flatMap((t) => [
+      ...(trees[1] ? [h("p", null, "Send only the lines for ", pathText(t[0].path), ":")] : []),
+      curl("PUT", importUrl(app, plan, t), { headers: { "Content-Type": "application/x-ndjson" }, file: name }),
+    ]))
     try {
-      await applyDocument(app, planned)
+      const { rows, state } = await buildPreview(app, plan, signal)
+      return { content: rows, value: { ...plan, state } }
+    } catch (err) {
+      // An import that replaces nothing does not depend on the existing znodes.
+      const note = plan.replace
+        ? "No preview is available, so nothing can be replaced. Use holt import to replace without one."
+        : "No preview is available. The import creates the znodes that are missing, and keeps all others."
+      const content = [problemBox(err, () => preview.refresh()), h("p", { class: "notice" }, note)]
+      return { content, value: plan.replace ? undefined : plan }
+    }
+  }
+  /** @param {Action} action @param {import("./document.js").DocumentWrite} write */
+  async function importDocument(action, write) {
+    try {
+      await applyDocument(app, action, write)
     } catch (err) {
       if (!describeConflict(err)) throw err
-      await previewDocument()
+      await preview.refresh()
       throw localError(`${describeConflict(err)} Check the new plan and import again.`)
     }
   }
-  async function preview() {
-    if (content && !planned) await previewDocument()
-    if (!trees.length) return
-    const id = ++latest
-    previewState = ""
-    box.say(...trees.flatMap((t) => [...(trees[1] ? [h("p", null, "Send only the lines for ", pathText(t[0].path), ":")] : []),
-      curl("PUT", url(t), { headers: { "Content-Type": "application/x-ndjson" }, file: file.files?.[0].name })]))
-    fill(view, progress())
-    const { rows, state } = pathError(to.value) ? { rows: pathError(to.value), state: "" } : await loadPreview()
-    if (id === latest) fill(view, rows), previewState = state
-  }
-  const loadPreview = () => buildPreview(app, trees, move, replace.box.checked, stop.signal).catch((err) => ({ rows: problemBox(err, preview), state: "" }))
-  async function run() {
-    rejectIf(file, !trees.length && "Choose a valid file first.")
-    rejectIf(to, pathError(to.value))
-    const previewed = previewState
-    // Later changes in the dialog do not affect this import.
-    const plan = trees.map((tree) => ({ tree, path: move(tree[0].path), url: url(tree) }))
-    if (replace.box.checked && (!previewed || (await loadPreview()).state !== previewed)) {
-      await preview()
-      throw localError(previewed ? "The tree changed since the preview. Check the new preview first."
-        : "No preview is available, so nothing was replaced. Use holt import to replace without one.")
-    }
-    loading = true
+  /** @param {Action} action @param {TreesPlan} plan */
+  async function importTrees(action, plan) {
     try {
-      result = await load(app, plan, (t) => { if (loading) d.showError(t) }, stop.signal)
-      result.push(h("p", null, "The file compared with the current tree:"), (await loadPreview()).rows)
+      // The request cannot check versions, so they are compared just before it.
+      if (plan.replace && (await buildPreview(app, plan, action.signal)).state !== plan.state) {
+        throw localError("The tree changed since the preview. Check the new preview first.")
+      }
+      loading = true
+      result = await load(app, action, plan, (text) => loading && dialog.showStatus(text))
     } catch (err) {
-      await preview()
+      await preview.refresh()
       throw err
     } finally {
       loading = false
     }
+    const comparison = await buildPreview(app, plan, action.signal).then(({ rows }) => rows, problemBox)
+    result.push(h("p", null, "The file compared with the current tree:"), comparison)
   }
-  replace.element.hidden = typed.element.hidden = slashes.element.hidden = true
-  typed.box.addEventListener("change", previewDocument)
-  slashes.box.addEventListener("change", previewDocument)
-  // The plan follows the typing. Otherwise it would first appear during the click that applies it.
-  let typingTimer = 0
-  to.addEventListener("input", () => {
-    clearTimeout(typingTimer)
-    if (!content) return
-    latest++ // a plan in flight is for the previous path
-    planned = null
-    typingTimer = window.setTimeout(preview, TYPING_MS)
-  })
-  const d = openDialog({
-    title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run: () => (content ? importDocument() : run()) }],
+  /** @param {Action} action @param {ImportPlan} plan */
+  const run = (action, plan) => ("trees" in plan ? importTrees(action, plan) : importDocument(action, plan))
+  for (const option of [replace, typed, slashes]) option.element.hidden = true
+  const dialog = openDialog({
+    title: "Import",
+    wide: true,
+    preview,
+    buttons: [{ label: "Import", kind: "main", run }],
     guard: () => (loading ? "The import is running. Znodes already imported will stay." : ""),
     closed: () => {
-      stop.abort()
       if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
     },
-    body: [field("File", file, "YAML, JSON or an export. Choose a file, or drop it here."),
-      h("div", { onchange: preview }, field("To", to, "The znode that receives the file's top level."), replace.element),
-      typed.element, slashes.element, view, box.element],
+    body: [
+      field("File", file, "YAML, JSON or an export. Choose a file, or drop it here."),
+      field("To", to, "The znode that receives the file's top level."),
+      replace.element, typed.element, slashes.element, preview.element, box.element,
+    ],
   })
 }
 

@@ -1,7 +1,10 @@
 // Moves or duplicates a subtree in one transaction.
 
 import { sameAcl, Withheld } from "../../connection/acl.js"
-import { checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, txn, txnUrl, unmark, showZnode, progress } from "../../widgets/helpers.js"
+import {
+  checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, txn, txnUrl, unmark,
+  showZnode,
+} from "../../widgets/helpers.js"
 import { withParents } from "./create.js"
 import { curl, curlInSession, SESSION_REMARK } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
@@ -9,7 +12,8 @@ import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
 import { isBelow, pathError, sequence, visible } from "../../connection/path.js"
 import { policyChangeWarning } from "./policy-change.js"
-import { asProblem, problemBox } from "../../connection/problems.js"
+import { Preview } from "../../widgets/plan.js"
+import { asProblem } from "../../connection/problems.js"
 import { dataSize, restoreCounters, splitEphemerals, readTree, localError, samplePaths, copyTransaction } from "../../connection/subtree.js"
 import { plural, size } from "../../widgets/format.js"
 
@@ -25,24 +29,18 @@ export const duplicateDialog = (app, path) => copyDialog(app, path, false)
 function copyDialog(app, path, moves) {
   if (!checkWritable(app)) return
   const own = pageSession(app), box = curlBox(), label = moves ? "Move" : "Duplicate"
-  const notes = h("div")
   const to = input(moves ? path : path + "-copy"), parents = checkbox("Create missing parents")
-  // The znodes to create. It is empty until the subtree has been read.
-  let lines = /** @type {TreeLine[]} */ ([])
-  let reading = Promise.resolve()
+  const preview = new Preview(read) // its plan is the list of the znodes to create
   const policyNotice = h("div", { role: "status" }), accept = checkbox(`${label} despite the different policy`)
   let shownWarning = "", typing = 0
 
-  function refresh() {
-    fill(notes, progress()) // the previous summary is out of date
-    reading = read().catch((err) => fill(notes, problemBox(err, refresh)))
-  }
   async function readSource() {
     const limits = await fetchLimits(app)
     return readTree(app, path, { znodes: limits.txn_ops / 2, bytes: limits.txn_bytes })
   }
-  /** A transaction can check the version of the data but not that of the ACL, so the ACLs are compared just before it. */
-  async function checkAcls() {
+  /** A transaction can check the version of the data but not that of the ACL, so the ACLs are compared just before it.
+   * @param {TreeLine[]} lines */
+  async function checkAcls(lines) {
     // A missing source must not be taken for a missing parent of the target.
     const source = await readSource().catch((err) => Promise.reject(asProblem(err).code === "no_node" ? localError(`${path} was deleted while this dialog was open.`) : err))
     const current = new Map(source.lines.map((l) => [l.path, l.acl]))
@@ -50,23 +48,28 @@ function copyDialog(app, path, moves) {
     if (changed) throw localError(`The ACL of ${changed.path} changed while this dialog was open, so nothing was done. Try again to use the new ACL.`)
   }
   async function read() {
-    lines = []
     const tree = await readSource(), { maskedPath, unreadable } = Withheld.of(tree.lines)
     if (maskedPath) throw localError(`The ACL of ${maskedPath} cannot be copied, because you have no admin permission on it. Sign in as a user who may edit that ACL.`)
     if (unreadable && moves) throw localError(`${path} cannot be moved, because you have no read permission on ${plural(unreadable, "znode")} below it.`)
     const { kept, lost } = splitEphemerals(tree.lines, own.owner)
     if (lost.length && (moves || !kept.length)) throw localError(`Ephemerals of other sessions cannot be moved: ${samplePaths(lost)}`)
-    lines = kept
-    fill(notes, h("p", null, `${plural(kept.length, "znode")} with ${size(dataSize(kept))} of data. Types and ACLs are kept; versions and timestamps are reset. If any znode changes in the meantime, nothing is done.`),
+    const content = [
+      h("p", null, `${plural(kept.length, "znode")} with ${size(dataSize(kept))} of data. Types and ACLs are kept; `,
+        "versions and timestamps are reset. If any znode changes in the meantime, nothing is done."),
       unreadable > 0 && h("p", { class: "notice" }, `${plural(unreadable, "znode")} and any descendants will not be copied, because you have no read permission.`),
       lost.length > 0 && h("p", { class: "notice" }, `${plural(lost.length, "ephemeral")} of other sessions will not be copied.`),
-      kept.some((l) => sequence(l.path) >= 0) && h("p", { class: "notice" }, "Sequential names and their counters are kept."))
-    draw()
-    previewPolicy()
+      kept.some((l) => sequence(l.path) >= 0) &&
+        h("p", { class: "notice" }, "Sequential names and their counters are kept."),
+    ]
+    function onShown() {
+      draw()
+      previewPolicy()
+    }
+    return { content, value: kept, onShown }
   }
   /** Shows whether the policy would change, and returns the warning. A new warning must be accepted again.
-   * @param {string} target */
-  async function checkPolicy(target) {
+   * @param {TreeLine[]} lines @param {string} target */
+  async function checkPolicy(lines, target) {
     const warning = pathError(target) || target === path ? "" : await policyChangeWarning(app.api, lines.map((l) => l.path), path, target)
     if (target !== to.value || warning === shownWarning) return warning
     shownWarning = warning
@@ -75,52 +78,61 @@ function copyDialog(app, path, moves) {
     return warning
   }
   function previewPolicy() {
-    checkPolicy(to.value).catch(() => {}) // run checks again and reports the error
+    if (preview.value) checkPolicy(preview.value, to.value).catch(() => {}) // submit checks again and reports the error
   }
   function onInput() {
     draw()
     clearTimeout(typing)
     typing = window.setTimeout(previewPolicy, DEBOUNCE)
   }
-  const json = () => copyTransaction(lines, path, to.value, moves, parents.box.checked)
-  const ephemeral = () => lines.some((l) => l.mode === "ephemeral")
+  const hasEphemerals = (/** @type {TreeLine[]} */ lines) => lines.some((l) => l.mode === "ephemeral")
   function draw() {
-    if (!lines.length) return
-    const command = curl("POST", txnUrl(app), { json: json() })
-    if (ephemeral()) box.say(curlInSession(app.api, command), h("p", null, SESSION_REMARK))
+    const lines = preview.value
+    if (!lines) return
+    const json = copyTransaction(lines, path, to.value, moves, parents.box.checked)
+    const command = curl("POST", txnUrl(app), { json })
+    if (hasEphemerals(lines)) box.say(curlInSession(app.api, command), h("p", null, SESSION_REMARK))
     else box.say(command)
   }
-  async function run() {
-    await reading
-    if (!lines.length) throw localError(`Cannot ${label.toLowerCase()}: see the error above.`)
-    rejectIf(to, pathError(to.value))
-    rejectIf(to, (to.value === path || moves && isBelow(to.value, path)) && "Enter a different path. A znode cannot move below itself.")
-    const target = to.value, { ops } = json() // the inputs may change during the requests
-    const warning = await checkPolicy(target)
-    rejectIf(accept.box, !!warning && !(warning === shownWarning && accept.box.checked) && "The new path is under a different policy. Confirm that above, or choose another path.")
+  /** @param {Action} action @param {TreeLine[]} lines @param {string} target @param {boolean} createsParents */
+  async function write(action, lines, target, createsParents) {
+    const { ops } = copyTransaction(lines, path, target, moves, createsParents)
     try {
-      await checkAcls()
-      await txn(app, ops, ephemeral() ? own.id : "")
+      await checkAcls(lines)
+      await txn(app, action, ops, hasEphemerals(lines) ? own.id : "")
     } catch (err) {
-      refresh()
+      await preview.refresh()
       throw err
     }
-    await restoreCounters(app, lines, target).catch(app.shell.showError)
+    const { turn } = app.api
+    await restoreCounters(app, action, lines, target).catch(app.shell.showError)
+    if (turn.signal.aborted) return
     toastSuccess(app, `${path} was ${moves ? "moved" : "copied"} to ${target}.`)
     if (moves) unmark(app, (p) => isBelow(p, path))
     showZnode(app, target)
   }
-  async function submit() {
-    await withParents(to.value, async (accepted) => {
-      parents.box.checked ||= accepted
-      await run()
-      dialog.close()
-    })
-    return false // the form keeps its input while the parents are offered
+  /** @param {Action} action @param {TreeLine[]} lines @returns {Promise<boolean>} */
+  async function submit(action, lines) {
+    const target = to.value
+    const createsParents = parents.box.checked
+    const acceptedWarning = accept.box.checked ? shownWarning : ""
+    rejectIf(to, pathError(target))
+    const isInside = target === path || (moves && isBelow(target, path))
+    rejectIf(to, isInside && "Enter a different path. A znode cannot move below itself.")
+    const warning = await checkPolicy(lines, target)
+    rejectIf(accept.box, !!warning && warning !== acceptedWarning &&
+      "The new path is under a different policy. Confirm that above, or choose another path.")
+    return withParents(action, target,
+      (attempt, accepted) => write(attempt, lines, target, createsParents || accepted), dialog.close)
   }
   const dialog = openDialog({
     title: `${label} a znode`, buttons: [{ label, kind: "main", run: submit }], closed: () => clearTimeout(typing),
-    body: [h("div", { oninput: onInput }, h("p", null, pathText(path), " and everything below it"), field("New path", to), parents.element, notes, policyNotice), box.element],
+    preview,
+    body: [
+      h("div", { oninput: onInput },
+        h("p", null, pathText(path), " and everything below it"),
+        field("New path", to), parents.element, preview.element, policyNotice),
+      box.element,
+    ],
   })
-  refresh()
 }

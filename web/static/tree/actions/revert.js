@@ -5,11 +5,12 @@ import { aclChange, createdAcl } from "../../access/acl-change.js"
 import { curl } from "../../connection/curl.js"
 import { parent } from "../../connection/path.js"
 import { openDialog } from "../../widgets/dialog.js"
-import { fill, h } from "../../widgets/dom.js"
+import { h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
-import { button, checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
+import { button, checkbox, checkWritable, curlBox, pathList, pathText, toastSuccess } from "../../widgets/helpers.js"
 import { versionAt, versionDiff, versionInFull, versionReader, versionsAround } from "../znode/history-diff.js"
-import { asProblem, errorMessage, Problem, problemBox } from "../../connection/problems.js"
+import { Preview } from "../../widgets/plan.js"
+import { asProblem, errorMessage, Problem } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
 import { listedChanges, planList, planRow, READ_CHANGES, valueChange, valueReader } from "./value-change.js"
 
@@ -61,6 +62,20 @@ function describePlan(app, plan, to, recursive = true) {
 /** @param {App} app @param {string} url that of a dry run @returns {Promise<RevertPlan>} */
 const readPlan = async (app, url) => (await app.api.request("POST", url, { timeout: REVERT_TIMEOUT })).json()
 
+/** Applies a plan. If that fails, the preview shows a new one.
+ * @param {App} app @param {Action} action @param {string} url @param {Preview<string>} preview
+ * @returns {Promise<RevertPlan>} */
+async function applyPlan(app, action, url, preview) {
+  try {
+    return await (await app.api.writeOnce("POST", url, { action, timeout: REVERT_TIMEOUT })).json()
+  } catch (err) {
+    await preview.refresh()
+    const { code, body } = asProblem(err)
+    if (code !== "bad_version" || body.applied) throw err
+    throw localError("A znode changed after the preview, so nothing was written. Check the new preview and try again.")
+  }
+}
+
 /** Explains that a znode already has the state, and offers to include its descendants if that would change them.
  * @param {RevertPlan | Problem} subtree the result of the dry run with descendants @param {() => void} include */
 function unchangedNotice(subtree, include) {
@@ -80,112 +95,99 @@ export const restoreDialog = (app, { path, zxid }, onDone) => revertDialog(app, 
 export function revertDialog(app, { path, to, recursive, restores }, onDone) {
   if (!checkWritable(app)) return
   const [title, label] = restores ? ["Restore a znode", "Restore"] : ["Return to an earlier state", "Return to this state"]
-  const intro = h("p")
-  const preview = h("div")
   const box = curlBox()
   const descendants = checkbox("Include descendants")
   const url = (/** @type {RequestOptions["query"]} */ query) => app.api.url("/v1/revert", path, { to, recursive: descendants.box.checked, ...query })
-  // The plan that the dialog shows, and the request that applies it. It is null unless there is something to apply.
-  let shown = /** @type {{plan: RevertPlan, url: string} | null} */ (null)
-  let latest = 0 // the number of the latest dry run
+  descendants.box.checked = recursive
+  const preview = new Preview(dryRun, () => [descendants.box.checked]) // its plan is the URL that applies it
 
-  const reload = () => dialog.hold(refresh())
   function includeDescendants() {
     descendants.box.checked = true
     descendants.box.focus()
-    reload()
+    void preview.refresh()
   }
-  async function refresh() {
-    const id = ++latest
+  /** @returns {Promise<import("../../widgets/plan.js").PreviewResult<string>>} */
+  async function dryRun() {
     const isRecursive = descendants.box.checked
-    shown = null
-    fill(intro, pathText(path), ` is compared with its state at zxid ${to}.`)
-    fill(preview, progress())
     box.say()
-    try {
-      const plan = await readPlan(app, url({ dry_run: true }))
-      if (!plan.changes.length) {
-        const subtreeUrl = url({ dry_run: true, recursive: true })
-        const subtree = isRecursive ? plan : await readPlan(app, subtreeUrl).catch(asProblem)
-        if (id === latest) fill(preview, unchangedNotice(subtree, includeDescendants))
-        return
-      }
-      const diff = plan.changes.some((c) => c.path === path) &&
-        await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
-      if (id !== latest) return
-      shown = { plan, url: url({ unchanged_since: plan.zxid }) }
-      fill(intro, pathText(path), ` will return to its state at zxid ${to}.`,
-        !restores && " The change at that zxid is kept, and later ones are discarded.")
-      fill(preview, describePlan(app, plan, to, isRecursive),
-        !isRecursive && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
-        diff && [h("h3", null, "Changes to ", pathText(path)), diff])
-      box.say(curl("POST", shown.url))
-    } catch (err) {
-      if (id === latest) fill(preview, problemBox(err, reload))
+    const plan = await readPlan(app, url({ dry_run: true }))
+    if (!plan.changes.length) {
+      const subtree = isRecursive ? plan : await readPlan(app, url({ dry_run: true, recursive: true })).catch(asProblem)
+      const intro = h("p", null, pathText(path), ` is compared with its state at zxid ${to}.`)
+      return { content: [intro, unchangedNotice(subtree, includeDescendants)] }
     }
+    const diff = plan.changes.some((c) => c.path === path) &&
+      await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
+    const value = url({ recursive: isRecursive, unchanged_since: plan.zxid })
+    const content = [
+      h("p", null, pathText(path), ` will return to its state at zxid ${to}.`,
+        !restores && " The change at that zxid is kept, and later ones are discarded."),
+      describePlan(app, plan, to, isRecursive),
+      !isRecursive && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
+      diff && [h("h3", null, "Changes to ", pathText(path)), diff],
+    ]
+    return { content, value, onShown: () => box.say(curl("POST", value)) }
   }
-  async function run() {
-    if (!shown) throw localError(`Cannot ${label.toLowerCase()}: see the message above.`)
-    try {
-      const result = await (await app.api.writeOnce("POST", shown.url, { timeout: REVERT_TIMEOUT })).json()
-      toastSuccess(app, `${path} is back to its state at zxid ${to}: ${summary(result)}.`)
-    } catch (err) {
-      await refresh()
-      const { code, body } = asProblem(err)
-      throw code === "bad_version" && !body.applied ? localError("A znode changed after the preview, so nothing was written. Check the new preview and try again.") : err
-    }
+  /** @param {Action} action @param {string} planned */
+  async function run(action, planned) {
+    const result = await applyPlan(app, action, planned, preview)
+    toastSuccess(app, `${path} is back to its state at zxid ${to}: ${summary(result)}.`)
     onDone()
   }
-  descendants.box.checked = recursive
-  descendants.box.addEventListener("change", reload)
-  const dialog = openDialog({
+  openDialog({
     title,
     wide: true,
-    buttons: [{ label, kind: "main", run, possible: () => !!shown }],
-    body: [intro, descendants.element, preview, box.element],
+    preview,
+    buttons: [{ label, kind: "main", run }],
+    body: [descendants.element, preview.element, box.element],
   })
-  reload()
 }
 
 /** Opens the dialog that undoes what one transaction did at and below a path.
  * @param {App} app @param {string} path @param {number} transaction its zxid @param {() => void} onDone */
 export function undoTransactionDialog(app, path, transaction, onDone) {
   if (!checkWritable(app)) return
-  const url = (/** @type {boolean} */ dryRun) => app.api.url("/v1/revert", path, { transaction, recursive: true, dry_run: dryRun })
-  const preview = h("div", null, progress())
-  const intro = h("p", null, `Transaction ${transaction}, at and below `, pathText(path), ":")
+  /** @param {RequestOptions["query"]} query */
+  const url = (query) => app.api.url("/v1/revert", path, { transaction, recursive: true, ...query })
   const box = curlBox()
-  const reload = () => dialog.hold(refresh())
-  let possible = false
-  async function refresh() {
-    try {
-      const plan = await readPlan(app, url(true))
-      possible = plan.changes.length > 0
-      if (possible) {
-        fill(intro, `This undoes transaction ${transaction} at and below `, pathText(path), ". Other changes are kept.")
-        box.say(curl("POST", url(false)))
-      }
-      const skipped = (plan.skipped || []).map((z) => z.path)
-      fill(preview, (possible || !skipped.length) && describePlan(app, plan, transaction - 1), skipped.length > 0 && h("div", { class: "notice" },
-        "These znodes are not fully restored, because they have new children or their history is incomplete:", pathList(skipped)))
-    } catch (err) {
-      const { code, path: changed } = asProblem(err)
-      if (code !== "bad_version" || !changed) return void fill(preview, problemBox(err, reload))
-      fill(preview, h("p", { class: "notice" }, "It cannot be undone, because ", pathText(changed),
-        " has changed since. To discard the later changes too, return to an earlier state in the History tab."))
-    }
+  const preview = new Preview(() => dryRun().catch(explainRefusal)) // its plan is the URL that applies it
+  const heading = () => h("p", null, `Transaction ${transaction}, at and below `, pathText(path), ":")
+
+  /** @returns {Promise<import("../../widgets/plan.js").PreviewResult<string>>} */
+  async function dryRun() {
+    const plan = await readPlan(app, url({ dry_run: true }))
+    const value = plan.changes.length ? url({ unchanged_since: plan.zxid }) : undefined
+    const skipped = (plan.skipped || []).map((z) => z.path)
+    const content = [
+      value
+        ? h("p", null, `This undoes transaction ${transaction} at and below `, pathText(path),
+          ". Other changes are kept.")
+        : heading(),
+      (value || !skipped.length) && describePlan(app, plan, transaction - 1),
+      skipped.length > 0 && h("div", { class: "notice" },
+        "These znodes are not fully restored, because they have new children or their history is incomplete:",
+        pathList(skipped)),
+    ]
+    return { content, value, onShown: () => value && box.say(curl("POST", value)) }
   }
-  async function run() {
-    if (!possible) throw localError("Cannot undo: see the message above.")
-    const result = await (await app.api.writeOnce("POST", url(false), { timeout: REVERT_TIMEOUT })).json()
+  /** @param {unknown} err */
+  function explainRefusal(err) {
+    const { code, path: changed } = asProblem(err)
+    if (code !== "bad_version" || !changed) throw err
+    return { content: [heading(), h("p", { class: "notice" }, "It cannot be undone, because ", pathText(changed),
+      " has changed since. To discard the later changes too, return to an earlier state in the History tab.")] }
+  }
+  /** @param {Action} action @param {string} planned */
+  async function run(action, planned) {
+    const result = await applyPlan(app, action, planned, preview)
     toastSuccess(app, `The transaction was undone: ${summary(result)}.`)
     onDone()
   }
-  const dialog = openDialog({
+  openDialog({
     title: "Undo a transaction",
     wide: true,
-    buttons: [{ label: "Undo", kind: "main", run, possible: () => possible }],
-    body: [intro, preview, box.element],
+    preview,
+    buttons: [{ label: "Undo", kind: "main", run }],
+    body: [preview.element, box.element],
   })
-  reload()
 }

@@ -6,7 +6,8 @@ import { preview } from "../../widgets/data/preview.js"
 import { h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
-import { errorMessage, Problem } from "../../connection/problems.js"
+import { actWithToast } from "../../widgets/plan.js"
+import { Problem } from "../../connection/problems.js"
 import { readEach } from "../../connection/reads.js"
 import { createOps, restoreCounters, splitEphemerals, readTree, readType, samplePaths } from "../../connection/subtree.js"
 import { ago, count, plural } from "../../widgets/format.js"
@@ -66,7 +67,8 @@ export function offerUndo(app, entry, text, unsure) {
     state.copies = [entry, ...state.copies].slice(0, UNDO_MAX)
     app.shell.tools.append(state.chip)
   }
-  entry.toast = toastSuccess(app, text, { kind, ms: UNDO_MS, action: { label: "Undo", run: () => { undo(app, entry).catch(app.shell.showError) } } })
+  const run = () => actWithToast(app, (action) => undo(app, action, entry))
+  entry.toast = toastSuccess(app, text, { kind, ms: UNDO_MS, action: { label: "Undo", run } })
 }
 
 /** Discards the copies of all deleted znodes. @param {App} app */
@@ -77,19 +79,19 @@ export function discardUndoCopies(app) {
 
 /** Recreates the deleted znodes and reverts the accompanying changes in one transaction. It fails if one of the znodes
  * exists again.
- * @param {App} app @param {UndoEntry} entry */
-export async function undo(app, entry) {
+ * @param {App} app @param {Action} action @param {UndoEntry} entry */
+export async function undo(app, action, entry) {
   if (entry.ops?.length && entry.epoch !== app.api.epoch) throw new Problem({ code: "replaced" })
   const own = pageSession(app), { kept, lost } = splitEphemerals(entry.trees.flat(), own.owner)
   const ops = [...createOps(kept, (p) => p), ...(entry.ops || [])]
-  if (ops.length) await txn(app, ops, kept.some((l) => l.mode === "ephemeral") ? own.id : "")
+  if (ops.length) await txn(app, action, ops, kept.some((l) => l.mode === "ephemeral") ? own.id : "")
   entry.toast?.close()
   const state = all.get(app)
   if (state && !(state.copies = state.copies.filter((c) => c !== entry)).length) state.chip.remove()
   entry.undone?.()
   toastSuccess(app, entry.ops?.length ? "Undone." : `${plural(kept.length, "znode")} restored with ${kept.length === 1 ? "its ACL" : "their ACLs"}. Versions and timestamps are reset.` +
     (lost.length ? ` Ephemerals cannot be restored: ${samplePaths(lost)}` : ""))
-  for (const tree of entry.trees) await restoreCounters(app, tree, tree[0].path)
+  for (const tree of entry.trees) await restoreCounters(app, action, tree, tree[0].path)
 }
 
 /** Lists the znodes of a copy with their values. @param {TreeLine[]} lines */
@@ -104,11 +106,11 @@ const valueList = (lines) => h("ul", { class: "paths" },
 export function undoDialog(app) {
   const copies = all.get(app)?.copies || []
   const d = openDialog({
-    title: "Undo a delete", buttons: [],
+    title: "Undo a delete", buttons: [], neverOutdated: true,
     body: [h("p", null, "Deletes can be undone until you close or reload this tab."),
       copies.map((c) => h("div", { class: "card" },
         h("p", null, `${plural(c.trees.flat().length, "znode")}, deleted ${ago(c.at)}`),
         valueList(c.trees.flat()),
-        button("Undo", () => undo(app, c).then(d.close, (err) => d.showError(errorMessage(err))))))],
+        button("Undo", () => d.press((action) => undo(app, action, c)))))],
   })
 }

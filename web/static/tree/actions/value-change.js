@@ -118,7 +118,7 @@ export function valueReader() {
     function enqueue() {
       fill(element, h("small", null, "Loading…"))
       // The caller has yet to insert the element.
-      queueMicrotask(() => limit(async () => {
+      setTimeout(() => limit(async () => {
         if (!element.isConnected) return
         fill(element, await read().catch((err) => h("small", null, errorMessage(err))))
         resizes.observe(element) // In a plan, the element has no box, and its values wrap instead.

@@ -7,6 +7,7 @@ import { diffView } from "../../widgets/data/text-diff.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { checkWritable } from "../../widgets/helpers.js"
+import { Preview } from "../../widgets/plan.js"
 import { applyDocument, describeConflict, documentCurl, planDocument, planView } from "../actions/document.js"
 import { MAX_CHILDREN } from "../znode/children.js"
 import { conflictDialog } from "./conflict.js"
@@ -16,6 +17,9 @@ import { Editor } from "./editor.js"
 const draftOf = (text) => ({ text, bytes: new TextEncoder().encode(text), gzipped: false })
 
 export class DocumentEditor extends Editor {
+  // Whether a save has had an unknown outcome since the base was read.
+  mayBeSaved = false
+
   /** Loads the document. If that fails, it shows the error and closes the editor. */
   async start() {
     this.busy = true
@@ -43,6 +47,7 @@ export class DocumentEditor extends Editor {
   /** Continues editing a text with a new base. @param {Editor["base"]} base @param {string} text */
   continueFrom(base, text) {
     this.base = base
+    this.mayBeSaved = false
     this.showDraft(draftOf(text))
   }
 
@@ -71,37 +76,42 @@ export class DocumentEditor extends Editor {
     if (!this.dirty()) return void this.app.shell.toast("No changes to save.")
     this.busy = true
     fill(this.notice)
-    const stop = new AbortController(), body = h("div", null, h("p", { role: "status" }, "Planning…"))
-    const write = this.write(), diff = diffView(this.base.text || "", this.area.value)
-    let planned = false
+    const write = this.write()
+    const diff = diffView(this.base.text || "", this.area.value)
+    const edits = h("details", null, h("summary", { class: "quiet" }, "Your edits to the text"), diff)
     /** @param {unknown} err */
     const fail = (err) => {
-      if (stop.signal.aborted || this.stopped) return
+      if (preview.closed || this.stopped) return
       dialog.close()
       if (describeConflict(err)) void this.conflict(err)
       else this.showError(err)
     }
-    const apply = async () => {
-      if (!planned) return
+    const preview = new Preview(async () => {
+      const plan = await this.plan(write).catch(fail)
+      return { content: plan && [planView(plan), edits], value: plan ? plan.changes.length > 0 : undefined }
+    })
+    /** @param {Action} action @param {boolean} hasChanges */
+    const apply = async (action, hasChanges) => {
+      if (!hasChanges) return
       try {
-        await applyDocument(this.app, write)
+        await applyDocument(this.app, action, write)
       } catch (err) {
-        if (!describeConflict(err) || stop.signal.aborted) throw err
+        this.mayBeSaved ||= action.mayBeApplied
+        if (!describeConflict(err) || action.signal.aborted) throw err
         return fail(err)
       }
       // Keep any edits that were made during the write.
       this.base = { ...this.base, ...draftOf(write.document) }
       if (!this.stopped && write.document === this.area.value) this.close()
     }
-    const dialog = openDialog({ title: "Apply changes?", wide: true, body: [body], buttons: [{ label: "Apply", kind: "main", focused: true, run: apply }],
-      closed: () => {
-        stop.abort()
-        this.dialogClosed()
-      } })
-    dialog.hold(this.plan(write).then((plan) => {
-      planned = plan.changes.length > 0
-      fill(body, planView(plan), h("details", null, h("summary", { class: "quiet" }, "Your edits to the text"), diff))
-    }, fail))
+    const dialog = openDialog({
+      title: "Apply changes?",
+      wide: true,
+      preview,
+      body: [preview.element],
+      buttons: [{ label: "Apply", kind: "main", focused: true, run: apply }],
+      closed: () => this.dialogClosed(),
+    })
   }
 
   /** @param {ReturnType<DocumentEditor["write"]>} write */
@@ -118,6 +128,7 @@ export class DocumentEditor extends Editor {
 
   /** Explains a conflict. An ephemeral can cause one, although no version of the text shows it. @param {unknown} err */
   async explain(err) {
+    if (this.mayBeSaved) return "The subtree has changed, probably because your earlier save was applied after all."
     const [path] = asProblem(err).body.paths || []
     const page = path && await this.app.api.get("/v1/children", path, { query: { limit: MAX_CHILDREN, include: "stat" } }).catch(() => null)
     return page?.children.some((/** @type {Znode} */ c) => c.stat.ephemeral_owner)

@@ -6,6 +6,7 @@ import { checkWritable } from "../../widgets/helpers.js"
 import { bytesOf, etagOf } from "../../connection/api.js"
 import { curl } from "../../connection/curl.js"
 import { openDialog } from "../../widgets/dialog.js"
+import { actWithToast } from "../../widgets/plan.js"
 import { withParents } from "../actions/create.js"
 import { createAgain } from "../znode/missing-znode.js"
 import { visible, visiblePath } from "../../connection/path.js"
@@ -15,9 +16,9 @@ import { count, size } from "../../widgets/format.js"
 import { check, detect, kinds, errorList } from "../../widgets/data/viewers.js"
 import { diffView } from "../../widgets/data/text-diff.js"
 import { conflictDialog } from "./conflict.js"
-import { toDraft, compress } from "../../widgets/data/gzip.js"
+import { toDraft, compress, isGzip } from "../../widgets/data/gzip.js"
 import { hexLines, hexView } from "../../widgets/data/hex.js"
-import { lineEnd } from "../../widgets/data/text.js"
+import { lineEnd, withLineEndsOf } from "../../widgets/data/text.js"
 import { plainTextArea } from "./text-area.js"
 import { iconButton } from "../../widgets/icons.js"
 
@@ -29,6 +30,11 @@ const HINT_MS = 4000
 const FILE_LIMIT = 16 << 20
 // How long to wait for the code editor before falling back to the plain text area, in ms.
 const LOAD_TIMEOUT = 15000
+
+/** A save as the user has seen it: the data, the version that it replaces or else the options for recreating the
+ * deleted znode, and its effect on the type.
+ * @typedef {{mine: Draft, etag: string, recreate?: {acl?: Acl, parents: boolean}, change?: TypeChange,
+ *   keepEditing?: boolean}} SavePlan */
 
 export class Editor {
   /** @param {App} app @param {string} path @param {() => void} close
@@ -47,12 +53,15 @@ export class Editor {
     this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0, epoch: 0 }
     /** Binary data to save instead of the text. @type {Bytes | null} */
     this.file = null
+    // Whether the data is compressed when it is saved.
+    this.gzipped = false
     this.kind = ""
     // Whether Escape was pressed in the text. If so, Tab moves the focus and a second Escape stops editing.
     this.escaped = false
     // True while a dialog is open.
     this.busy = false
     this.stopped = false
+    this.stopping = new AbortController()
     /** The latest read that has yet to be handled, or null if the znode was deleted.
      * @type {ZnodeSnapshot | null | undefined} */
     this.pendingRead = undefined
@@ -66,7 +75,8 @@ export class Editor {
     this.kinds = h("select", { "aria-label": "Syntax", onchange: () => { this.kind = this.kinds.value; this.check() } },
       /** @type {const} */ (["text", "json", "yaml", "xml", "properties"]).map((k) => h("option", { value: k }, kinds[k])))
     this.formatter = h("button", { type: "button", onclick: () => {
-      this.area.value = this.check().format?.(this.area.value) ?? this.area.value
+      const { format } = this.check()
+      if (format) this.area.value = withLineEndsOf(this.area.value, format(this.area.value))
     } }, "Format")
     this.finder = iconButton("search", "Find", () => this.area.find())
     this.fileInput = h("input", { type: "file", hidden: true, onchange: () => this.replace() })
@@ -120,6 +130,7 @@ export class Editor {
   showDraft(draft) {
     const { text, bytes } = draft
     this.file = text === undefined ? bytes : null
+    this.gzipped = draft.gzipped
     this.areaBox.hidden = this.kinds.hidden = this.file !== null
     this.finder.hidden = this.file !== null || !this.area.keepsLineEndings
     this.area.value = text || ""
@@ -130,18 +141,19 @@ export class Editor {
   }
 
   /** Chooses the syntax of a draft, and says what is being edited. @param {Draft} draft */
-  describe({ text, bytes }) {
+  describe({ text, bytes, gzipped }) {
     const { base } = this
     this.kinds.value = detect(bytes).kind
     this.kind = this.kinds.value ||= "text"
     const end = lineEnd(text || "")
-    this.title.textContent = `Editing version ${count(base.version)}${base.gzipped ? ", decompressed; it is compressed with gzip again when you save" : ""}. ` +
+    const compression = gzipped ? ", decompressed; it is compressed with gzip again when you save" : ""
+    this.title.textContent = `Editing version ${count(base.version)}${compression}. ` +
       (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.keepsLineEndings ? "are kept." : "become uniform if you edit."}`)
   }
 
   /** Returns the data that would be saved, before compression. @returns {Draft} */
   mine() {
-    const { gzipped } = this.base
+    const { gzipped } = this
     if (this.file) return { bytes: this.file, gzipped }
     const text = this.area.value
     return { bytes: new TextEncoder().encode(text), text, gzipped }
@@ -165,6 +177,7 @@ export class Editor {
 
   stop() {
     this.stopped = true
+    this.stopping.abort()
     clearTimeout(this.timer)
     this.app.guards.delete(this.guard)
     removeEventListener("keydown", this.onSaveKey)
@@ -218,9 +231,9 @@ export class Editor {
     if (file && file.size > FILE_LIMIT) this.app.shell.toast(`${visible(file.name)} is ${size(file.size)}, which is too large for a znode.`, { kind: "bad" })
     else if (file) {
       try {
-        const bytes = new Uint8Array(await file.arrayBuffer())
+        const draft = await fileDraft(new Uint8Array(await file.arrayBuffer()), this.base.gzipped)
         if (file !== this.fileInput.files?.[0]) return
-        this.showDraft({ bytes, text: detect(bytes).text, gzipped: this.base.gzipped })
+        this.showDraft(draft)
         if (!this.busy) this.reportRead()
       } catch (err) {
         this.app.shell.toast(`${visible(file.name)} cannot be read: ${err instanceof Error && err.message}`, { kind: "bad" })
@@ -243,6 +256,10 @@ export class Editor {
     const change = this.typeChange(mine)
     const typeWarning = change && describeTypeChange(change)
     const warns = syntaxErrors.length > 0 || !!typeWarning
+    const plan = { mine, etag: base.etag, change }
+    /** @param {Partial<SavePlan>} options */
+    const saveWith = (options) => (/** @type {Action} */ action) => this.save(action, { ...plan, ...options })
+    const asString = { label: "Save as a string", run: saveWith({ change: this.typeChange(mine, true) }) }
     this.busy = true
     openDialog({
       title: "Save changes?", wide: true, closed: () => this.dialogClosed(),
@@ -252,9 +269,11 @@ export class Editor {
         h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`),
         diffView(draftText(base), draftText(mine)),
       ],
-      buttons: [{ label: warns ? "Save anyway" : "Save", kind: warns ? "danger" : "main", focused: !warns, run: () => this.save(false) },
-        ...(typeWarning && change.from === "string" ? [{ label: "Save as a string", run: () => this.save(false, undefined, true) }] : []),
-        { label: "Save and keep editing", run: () => this.save(true) }],
+      buttons: [
+        { label: warns ? "Save anyway" : "Save", kind: warns ? "danger" : "main", focused: !warns, run: saveWith({}) },
+        ...(typeWarning && change.from === "string" ? [asString] : []),
+        { label: "Save and keep editing", run: saveWith({ keepEditing: true }) },
+      ],
     })
   }
 
@@ -265,21 +284,18 @@ export class Editor {
     this.focus()
   }
 
-  /** Writes the data.
-   * @param {boolean} keepEditing whether to continue editing
-   * @param {{acl?: Acl, parents: boolean}} [recreate] the options for recreating the deleted znode
-   * @param {boolean} [keepString] whether a string stays one, although its new text looks like another type */
-  async save(keepEditing, recreate, keepString) {
-    const mine = this.mine()
-    const { epoch } = this.app.api
+  /** Writes the data. @param {Action} action @param {SavePlan} plan */
+  async save(action, { mine, etag, recreate, change, keepEditing }) {
+    const { app, path } = this
+    const { epoch } = app.api
     try {
       const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
-      const change = recreate ? undefined : this.typeChange(mine, keepString)
-      const stat = recreate && this.lastRead ? await createAgain(this.app, this.path, this.lastRead, body, recreate)
-        : await writeValue(this.app.api, this.path, this.base.etag, change?.record ? mine.text || "" : body, change?.record)
+      const stat = recreate && this.lastRead
+        ? await createAgain(app, action, path, this.lastRead, body, recreate)
+        : await writeValue(app.api, action, path, etag, change?.record ? mine.text || "" : body, change?.record)
       this.base = { ...mine, etag: etagOf({ stat }), version: stat.version, epoch, type: change?.to }
       if (recreate) this.pendingRead = undefined
-      this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
+      app.shell.toast(`Saved: version ${count(stat.version)} of ${visiblePath(path)}.`, { kind: "good" })
       if (this.stopped) return
       // Keep any edits that were made during the write.
       if (this.dirty()) this.title.textContent = `Editing version ${count(stat.version)}.`
@@ -301,10 +317,15 @@ export class Editor {
 
   /** Recreates the deleted znode with the edited data and its previous ACL. */
   recreate() {
-    const acl = this.busy ? null : aclForRecreate(this.lastAcl())
-    if (acl === null) return
-    this.busy = true
-    withParents(this.path, (parents) => this.save(false, { acl, parents })).catch(this.app.shell.showError).finally(() => this.dialogClosed())
+    if (this.busy) return
+    const plan = { mine: this.mine(), etag: this.base.etag }
+    void actWithToast(this.app, async (action) => {
+      const acl = aclForRecreate(this.lastAcl())
+      if (acl === null) return
+      this.busy = true
+      await withParents(action, this.path, (attempt, parents) =>
+        this.save(attempt, { ...plan, recreate: { acl, parents } })).finally(() => this.dialogClosed())
+    }, this.stopping.signal)
   }
 
   /** Called with each read of the znode, and with null when it is deleted. @param {ZnodeSnapshot | null} snapshot */
@@ -383,6 +404,12 @@ async function loadCodeEditor(label, onInput) {
   } finally {
     clearTimeout(timer)
   }
+}
+
+/** Returns the draft for a loaded file. If it replaces gzip data, it is stored as gzip data, and is compressed once.
+ * @param {Bytes} bytes @param {boolean} replacesGzip @returns {Promise<Draft>} */
+async function fileDraft(bytes, replacesGzip) {
+  return replacesGzip && isGzip(bytes) ? toDraft(bytes) : { bytes, text: detect(bytes).text, gzipped: replacesGzip }
 }
 
 /** Reports whether two drafts have the same content. @param {Draft} a @param {Draft} b */

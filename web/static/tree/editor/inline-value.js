@@ -2,7 +2,7 @@
 
 import { etagOf } from "../../connection/api.js"
 import { visible, visiblePath } from "../../connection/path.js"
-import { asProblem, errorMessage } from "../../connection/problems.js"
+import { asProblem, errorMessage, retryMessage } from "../../connection/problems.js"
 import { describeTypeChange, planEdit, typeOf, typeToRecord, withType, writeValue } from "../../connection/types.js"
 import { isLiteral, preview } from "../../widgets/data/preview.js"
 import { check, detect, kinds } from "../../widgets/data/viewers.js"
@@ -10,6 +10,7 @@ import { openDialog } from "../../widgets/dialog.js"
 import { fill, h, patch } from "../../widgets/dom.js"
 import { button, input, pathText } from "../../widgets/helpers.js"
 import { iconButton } from "../../widgets/icons.js"
+import { act, actWithToast, Plan } from "../../widgets/plan.js"
 import { offerUndo, undo } from "../actions/undo.js"
 
 const MAX_LENGTH = 200 // characters of a short value
@@ -37,11 +38,13 @@ function likelyMistake(before, after) {
 
 /** A znode, and the epoch of the API in which it was read. @typedef {Znode & {epoch: number}} Version */
 
-/** An open text field. Saving replaces only the version base. warned identifies the last warning and its text.
- * @typedef {{field: HTMLInputElement, note: HTMLElement, base: Version, original: string, ending: string, busy: boolean, warned?: string}} Edit */
+/** An open text field. Saving replaces only the version that its plan has. warned identifies the last warning and its
+ * text, and closing is aborted when the field closes.
+ * @typedef {{field: HTMLInputElement, note: HTMLElement, plan: Plan<Version>, original: string, ending: string,
+ *   busy: boolean, warned?: string, closing: AbortController}} Edit */
 
-/** @param {Version} a @param {Version} b */
-const sameVersion = (a, b) => a.epoch === b.epoch && a.stat.mzxid === b.stat.mzxid
+/** @param {Version} a @param {Version | undefined} b */
+const sameVersion = (a, b) => a.epoch === b?.epoch && a.stat.mzxid === b.stat.mzxid
 
 export class InlineValue {
   /** @param {App} app @param {string} path @param {() => void} onClose called after the text field has closed */
@@ -69,7 +72,11 @@ export class InlineValue {
     if (!editing) this.render()
     else if (editing.busy) return
     else if (!this.current) fill(editing.note, "This znode was deleted or is no longer listed.")
-    else if (!sameVersion(this.current, editing.base)) fill(editing.note, "Someone else changed it to ", preview(this.current), ".")
+    else if (!sameVersion(this.current, editing.plan.value)) {
+      // The change may be an earlier save whose response was lost.
+      const isMine = this.current.data === editing.field.value + editing.ending
+      fill(editing.note, isMine ? "It is now " : "Someone else changed it to ", preview(this.current), ".")
+    }
   }
 
   render() {
@@ -103,7 +110,9 @@ export class InlineValue {
     const { app, lastSave } = this
     if (!lastSave || !(e.ctrlKey || e.metaKey) || e.key !== "z" || e.repeat) return
     e.preventDefault()
-    if (await this.confirm("Undo", "to its previous value")) await undo(app, lastSave).catch(app.shell.showError)
+    await actWithToast(app, async (action) => {
+      if (await this.confirm("Undo", "to its previous value")) await undo(app, action, lastSave)
+    })
   }
 
   /** Replaces the value with a text field. */
@@ -127,14 +136,17 @@ export class InlineValue {
       if (e.isComposing) return
       const saves = (e.key === "Enter" && e.target === field) || (e.key === "s" && (e.ctrlKey || e.metaKey))
       if (saves) e.preventDefault()
-      if (saves && !e.repeat) void this.save()
+      if (saves) void this.save()
       else if (e.key === "Escape") this.close()
     })
     // The timeout lets the focus arrive at its destination.
     row.addEventListener("focusout", () => setTimeout(() => {
       if (this.editing?.field === field && !this.dirty() && !row.contains(document.activeElement)) this.close()
     }))
-    this.editing = { field, note, base: current, original: value.text, ending: value.ending, busy: false }
+    const plan = /** @type {Plan<Version>} */ (new Plan())
+    plan.show(current, 0) // The button has shown this version already.
+    const closing = new AbortController()
+    this.editing = { field, note, plan, original: value.text, ending: value.ending, busy: false, closing }
     this.renderKey = ""
     app.guards.add(this.guard)
     app.unsaved = () => (this.dirty() ? this.editing?.field.value : undefined)
@@ -145,6 +157,7 @@ export class InlineValue {
 
   /** Discards the text field without rendering. The owner calls it before it removes the element. */
   stop() {
+    this.editing?.closing.abort()
     this.editing = null
     this.app.guards.delete(this.guard)
   }
@@ -174,8 +187,22 @@ export class InlineValue {
     const edit = this.editing
     if (!edit || edit.busy) return
     if (!this.dirty()) return this.close()
+    const { note, closing, plan } = edit
+    if (!plan.wasShown()) return // The note has only just shown the version that would be replaced.
+    try {
+      await act({ signal: closing.signal, onRetry: (problem) => fill(note, retryMessage(problem)) },
+        (action) => this.saveEdit(action, edit, keepString))
+    } catch (err) {
+      if (this.editing === edit) fill(note, errorMessage(err))
+      else this.app.shell.showError(err)
+    }
+  }
+
+  /** @param {Action} action @param {Edit} edit @param {boolean} [keepString] */
+  async saveEdit(action, edit, keepString) {
+    const base = edit.plan.take()
     const data = edit.field.value + edit.ending
-    const change = planEdit(edit.base, data, keepString)
+    const change = planEdit(base, data, keepString)
     const warnings = [describeTypeChange(change), likelyMistake(edit.original, edit.field.value)].filter(Boolean)
     const warned = JSON.stringify([data, warnings])
     if (warnings.length && edit.warned !== warned && !keepString) {
@@ -184,29 +211,27 @@ export class InlineValue {
         `Not saved: ${warnings.join(" Also, ")} Save again to store it as it is. `,
         change.from === "string" && change.to !== "string" && button("Save as a string", () => this.save(true)))
     }
+    const stat = { ...base.stat, data_length: new Blob([data]).size }
     /** @type {Znode} */
-    const next = { ...edit.base, data, encoding: "utf8", type: change.to, stat: { ...edit.base.stat, data_length: new Blob([data]).size } }
+    const next = { ...base, data, encoding: "utf8", type: change.to, stat }
     edit.busy = edit.field.readOnly = true
     try {
-      if (!(await this.confirm("Save", ["from ", preview(edit.base), " to ", preview(next)]))) return
-      const saved = await this.write(edit.base, next, change.record) || await this.rebase(edit, data)
+      if (!(await this.confirm("Save", ["from ", preview(base), " to ", preview(next)]))) return
+      const saved = await this.write(action, base, next, change.record) || await this.rebase(edit, data)
       if (this.editing === edit && saved) this.close()
       else if (this.editing !== edit && !saved) this.app.shell.toast(`${visiblePath(this.path)} was not saved, because someone else changed it.`, { kind: "bad" })
-    } catch (err) {
-      if (this.editing === edit) fill(edit.note, errorMessage(err))
-      else this.app.shell.showError(err)
     } finally {
       edit.busy = edit.field.readOnly = false
     }
   }
 
-  /** Replaces the version base. Returns false if that is no longer the current one. @param {Version} base @param {Znode} next
-   * @param {string} [record] the type to record */
-  async write(base, next, record) {
+  /** Replaces the version base. Returns false if that is no longer the current one.
+   * @param {Action} action @param {Version} base @param {Znode} next @param {string} [record] the type to record */
+  async write(action, base, next, record) {
     const { app, path } = this
     if (base.epoch !== app.api.epoch) return false
     try {
-      const stat = await writeValue(app.api, path, etagOf(base), next.data || "", record)
+      const stat = await writeValue(app.api, action, path, etagOf(base), next.data || "", record)
       this.show({ ...next, stat }, base.epoch)
       const type = record && typeToRecord(base)
       const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, type, version: stat.version, czxid: stat.czxid }]
@@ -231,7 +256,7 @@ export class InlineValue {
     if (theirs.encoding === "utf8" && theirs.data === data) return true
     // A long value cannot be seen here, so it is not replaced from here.
     if (value) {
-      edit.base = { ...theirs, epoch }
+      edit.plan.show({ ...theirs, epoch })
       edit.original = value.text
       edit.ending = value.ending
     }

@@ -98,9 +98,11 @@ export async function editCurrentAcl(app, path, refresh) {
 function edit(app, path, acl, etag, refresh) {
   if (!checkWritable(app)) return
   const editor = aclEditor(acl, "ACL")
-  async function save() {
+  /** @param {Action} action */
+  async function save(action) {
     try {
-      await app.api.write("PUT", app.api.url("/v1/acl", path), { json: { acl: editor.entries() }, headers: { "If-Match": etag } })
+      const json = { acl: editor.entries() }
+      await app.api.write("PUT", app.api.url("/v1/acl", path), { action, json, headers: { "If-Match": etag } })
     } catch (err) {
       throw asProblem(err).code === "bad_version" ? localError("Someone else changed this ACL. Close this dialog to see it.") : err
     } finally {

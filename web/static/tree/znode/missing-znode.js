@@ -7,6 +7,7 @@ import { nearestExisting, txn } from "../../widgets/helpers.js"
 import { createDialog, withParents } from "../actions/create.js"
 import { h } from "../../widgets/dom.js"
 import { znodeLink } from "../../widgets/listing.js"
+import { actWithToast } from "../../widgets/plan.js"
 import { base, isBelow, parent } from "../../connection/path.js"
 
 /** Looks up an existing substitute for a missing path, and links to it. @param {App} app @param {string} path */
@@ -17,21 +18,22 @@ export async function substituteLink(app, path) {
 
 /** Creates a deleted znode with its previous mode, and with its type if the history still has that. An ephemeral becomes
  * persistent.
- * @param {App} app @param {string} path @param {ZnodeSnapshot} last @param {Bytes} bytes @param {{acl?: Acl, parents: boolean}} options
+ * @param {App} app @param {Action} action @param {string} path @param {ZnodeSnapshot} last @param {Bytes} bytes
+ * @param {{acl?: Acl, parents: boolean}} options
  * @returns {Promise<Stat>} */
-export async function createAgain(app, path, last, bytes, { acl, parents }) {
+export async function createAgain(app, action, path, last, bytes, { acl, parents }) {
   const { api } = app
   const { mode: lastMode = "", ttl_ms } = last.znode
   const mode = lastMode.replace(/ephemeral.*|_sequential/, "") || "persistent"
   const type = last.epoch === api.epoch && await readType(app, path, last.zxid)
   if (type && type !== "inferred") { // only a transaction can set it
     const op = { op: "create", path, mode, type, parents, acl, ...dataOf(bytes), ...(ttl_ms && { ttl_ms }) }
-    return (await (await txn(app, [op])).json()).results[0].stat
+    return (await (await txn(app, action, [op])).json()).results[0].stat
   }
   // Without quotes, an ID could be read as several entries.
   const entries = acl?.map((e) => `${e.scheme}:${/^[\w.:/]*$/.test(e.id) ? e.id : JSON.stringify(e.id)}:${e.perms}`)
   const url = api.url("/v1/znodes", path, { mode, ttl: ttl_ms ? `${ttl_ms}ms` : "", parents, acl: entries?.join(",") })
-  return (await (await api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })).json()).stat
+  return (await (await api.write("PUT", url, { action, body: bytes, headers: { "If-None-Match": "*" } })).json()).stat
 }
 
 /** Recreates a znode with the data and ACL that were last seen. Opens the create dialog if its data is unknown or it
@@ -41,10 +43,12 @@ export async function createAgain(app, path, last, bytes, { acl, parents }) {
 export async function recreateZnode(app, path, snapshot, lastAcl, onCreated) {
   if (!snapshot?.bytes || snapshot.znode.stat.ephemeral_owner) return createDialog(app, parent(path), { name: base(path), mode: snapshot?.znode.mode, parents: true })
   const { bytes } = snapshot
-  const acl = aclForRecreate(lastAcl)
-  if (acl === null) return
-  await withParents(path, async (parents) => {
-    await createAgain(app, path, snapshot, bytes, { acl, parents })
-    onCreated()
-  }).catch(app.shell.showError)
+  await actWithToast(app, async (action) => {
+    const acl = aclForRecreate(lastAcl)
+    if (acl === null) return
+    await withParents(action, path, async (attempt, parents) => {
+      await createAgain(app, attempt, path, snapshot, bytes, { acl, parents })
+      onCreated()
+    })
+  })
 }

@@ -74,6 +74,8 @@ class Pane {
     // The caller's permissions, and the ACL version and login that they apply to.
     this.permissions = "cdrwa"
     this.permissionsKey = ""
+    // The zxid at which the read permission was last checked.
+    this.accessCheckedAt = 0
     // The result of the last check of the permissions on an unreadable znode.
     this.permissionsWhileDenied = /** @type {string | null} */ (null)
     /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
@@ -158,7 +160,21 @@ class Pane {
       if (m.kind === "state" && m.state.name === "live" && Date.now() - this.failedAt > (this.denial() ? DENIED_RETRY_MS : READ_INTERVAL)) this.retry()
       this.renderAsOf()
     })]
+    const accessTimer = setInterval(() => this.checkStillReadable(), POLL_MS)
+    this.cleanups.push(() => clearInterval(accessTimer))
     this.read()
+  }
+
+  /** Reads the znode again if an ACL has closed it. That fires no watch, and the stream only falls silent. */
+  async checkStillReadable() {
+    const { path, snapshot, app: { api, live } } = this
+    const isShownAsLive = snapshot && this.status === "ready" && !this.problem && !live.paused && !document.hidden
+    if (!isShownAsLive || api.zxid === snapshot.zxid || api.zxid === this.accessCheckedAt) return
+    const { zxid } = api
+    const access = await accessTo(api, path).catch(() => null)
+    if (!access || path !== this.path) return
+    this.accessCheckedAt = zxid
+    if (!access.may.includes("r")) await this.read()
   }
 
   /** Stops following the znode. */

@@ -27,6 +27,14 @@ export function lineEnd(text) {
   return !text.includes("\r") ? "\n" : /(^|[^\r])\n|\r(?!\n)/.test(text) ? "" : "\r\n"
 }
 
+/** Gives a formatted text the CR LF line endings and the final newline of its original.
+ * @param {string} original @param {string} formatted */
+export function withLineEndsOf(original, formatted) {
+  const lines = formatted.replace(/\r?\n$/, "")
+  const ending = original.match(/\r?\n$/)?.[0] ?? ""
+  return (lineEnd(original) === "\r\n" ? lines.replace(/\r?\n/g, "\r\n") : lines) + ending
+}
+
 /** Creates an error at an offset in a text.
  * @param {string} text @param {number} offset @param {string} message @returns {TextError} */
 export function errorAt(text, offset, message) {
