@@ -229,15 +229,21 @@ func (p *Page) Choose(name, option string) {
 func (p *Page) Give(selector string, files ...string) {
 	p.t.Helper()
 	p.until("there is "+selector, func() (bool, string) {
-		r, err := try(p, runtime.Evaluate, runtime.EvaluateParams{Expression: "document.querySelector(" + quote(selector) + ")", ObjectGroup: handles})
-		if err == nil && r.Result.ObjectID == "" {
-			err = errors.New("none")
-		}
-		if err == nil {
-			_, err = try(p, dom.SetFileInputFiles, dom.SetFileInputFilesParams{ObjectID: r.Result.ObjectID, Files: files})
-		}
+		err := p.tryGive(selector, files...)
 		return err == nil, text(err)
 	})
+}
+
+func (p *Page) tryGive(selector string, files ...string) error {
+	r, err := try(p, runtime.Evaluate, runtime.EvaluateParams{Expression: "document.querySelector(" + quote(selector) + ")", ObjectGroup: handles})
+	if err != nil {
+		return err
+	}
+	if r.Result.ObjectID == "" {
+		return errors.New("none")
+	}
+	_, err = try(p, dom.SetFileInputFiles, dom.SetFileInputFilesParams{ObjectID: r.Result.ObjectID, Files: files})
+	return err
 }
 
 var (

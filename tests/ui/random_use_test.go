@@ -1,0 +1,439 @@
+package ui
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// monitorScript checks the rules inside the page.
+//
+//go:embed testdata/monitor.js
+var monitorScript string
+
+const (
+	// A run takes at least minRandomSteps, and continues until the page has sent minRandomWrites.
+	minRandomSteps  = 80
+	minRandomWrites = 5
+	maxRandomSteps  = 2000
+	// idleWait limits how long the user waits for the page's requests. No rule depends on it.
+	idleWait = time.Second
+	// reportedSteps is the number of the last steps that a failure lists.
+	reportedSteps = 15
+)
+
+// A user types, swaps, clicks once or twice, cancels, navigates and signs out at random, while responses are delayed or
+// lost and another client writes. After each step, three rules must hold:
+//   - Every write matches a plan or value that was on the page when its click or key press began.
+//   - Nothing is sent after Cancel.
+//   - After a change of user, no value remains that only the former user may read.
+//
+// A seed fixes the choices but not the timing, so a failure lists its last steps. HOLT_TEST_SEEDS sets the number of seeds.
+func TestRandomUseWritesOnlyWhatThePageShows(t *testing.T) {
+	t.Parallel()
+	for _, seed := range tier.SeedRange(t, cmp.Or(tier.SeedCount(t), harness.Size[uint64](2, 12))) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			newRandomUser(t, seed).run()
+		})
+	}
+}
+
+// The subtrees that both users may change, and the names of their children. Each user also has a private subtree.
+var (
+	sharedRoots = []string{"/staging", "/prod", "/test"}
+	childNames  = []string{"banner", "db", "pool", "quota"}
+	otherUser   = map[string]string{"ann": "bob", "bob": "ann"}
+)
+
+// control is a button or a field that the pointer can reach. Its name consists of its place, its kind and its label.
+type control struct {
+	Name string
+	X, Y float64
+}
+
+// pageState is the monitor's report.
+type pageState struct {
+	Violations []string
+	Writes     int
+	Controls   []control
+	HasDialog  bool
+}
+
+// controlUse says how a kind of control is used. Its weight is shared by all controls of that kind on the page.
+type controlUse struct {
+	name   *regexp.Regexp
+	weight int
+	use    func(*randomUser, control)
+}
+
+func controlUses() []controlUse {
+	use := func(pattern string, weight int, f func(*randomUser, control)) controlUse {
+		return controlUse{regexp.MustCompile("^(" + pattern + ")"), weight, f}
+	}
+	click := (*randomUser).click
+	return []controlUse{
+		use(`view button (Copy to|Delete in) [AB]:`, 14, click),
+		use(`view button (Swap A and B|Compare$|Compare again)`, 6, click),
+		use(`view button Copy all`, 2, click),
+		use(`view button (Edit|Delete$)`, 6, click),
+		use(`view button Create child`, 1, click),
+		use(`view button Import`, 6, click),
+		use(`view button Value of`, 4, click),
+		use(`view button Save`, 16, click),
+		use(`view button (Cancel|Stop editing)`, 3, click),
+		use(`view button Pause$`, 10, click),
+		use(`view button Resume$`, 1, click),
+		use(`toast button Undo`, 2, click),
+		use(`dialog button (Import|Save$|Apply|Delete|Create$|Copy|Merge|Take theirs)`, 14, click),
+		use(`dialog button (Cancel|Close)`, 4, click),
+		use(`dialog button Replace data`, 4, click),
+		use(`dialog field File`, 60, (*randomUser).chooseImport),
+		use(`dialog field To$`, 8, (*randomUser).typeRoot),
+		use(`view field [AB]: path`, 2, (*randomUser).typeRoot),
+		use(`dialog field Name`, 10, (*randomUser).typeName),
+		use(`(view|dialog) field (Value of|Data)`, 10, (*randomUser).typeValue),
+		use(`view field YAML of`, 10, (*randomUser).typeDocument),
+	}
+}
+
+// randomUser uses one page at random.
+type randomUser struct {
+	t       *testing.T
+	member  *harness.Member
+	page    *Page
+	random  *rand.Rand
+	network *unreliableNetwork
+	uses    []controlUse
+	user    string
+	values  int // the number of the last unique value
+	steps   []string
+}
+
+func newRandomUser(t *testing.T, seed uint64) *randomUser {
+	t.Helper()
+	u := &randomUser{
+		t:       t,
+		member:  serveWithAccounts(t, harness.Env{"HOLT_REQUIRE_LOGIN": "true"}),
+		random:  rand.New(rand.NewPCG(seed, 0)),
+		network: &unreliableNetwork{random: rand.New(rand.NewPCG(seed, 1))},
+		uses:    controlUses(),
+		user:    "ann",
+	}
+	roots := sharedRoots
+	for _, user := range []string{"ann", "bob"} {
+		send(t, u.member, "root", "PUT", "/v1/users/"+user, fmt.Sprintf(`{"password":"secret-of-%s"}`, user))
+		send(t, u.member, "root", "PUT", "/v1/policies/"+user, fmt.Sprintf(`{"acl":[{"scheme":"user","id":%q,"perms":"cdrwa"}]}`, user))
+		roots = append([]string{"/" + user}, roots...)
+	}
+	for _, root := range roots {
+		for _, name := range childNames {
+			u.write(root + "/" + name)
+		}
+	}
+	proxy := startProxy(t, u.member)
+	proxy.intercept(u.network.serve)
+	u.page = chromium.Open(t, proxy.URL+"/livez", Options{})
+	do(u.page, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: monitorScript})
+	u.page.Go(proxy.URL + "/ui/#/tree/")
+	u.page.See("This cluster requires a login")
+	signInAs(u.page, u.user)
+	return u
+}
+
+func (u *randomUser) run() {
+	u.navigate()
+	for step := range maxRandomSteps {
+		state := u.check(pick(u.random, 0, idleWait, idleWait, idleWait))
+		if step >= minRandomSteps && state.Writes >= minRandomWrites {
+			u.t.Logf("checked %d writes in %d steps", state.Writes, step)
+			return
+		}
+		u.step(state)
+	}
+	u.t.Fatalf("the page sent fewer than %d writes in %d steps", minRandomWrites, maxRandomSteps)
+}
+
+// check waits for up to patience until the page is idle, and fails the test if the page has broken a rule.
+func (u *randomUser) check(patience time.Duration) pageState {
+	state := Eval[pageState](u.page, fmt.Sprintf("inspectPage(%d)", patience.Milliseconds()))
+	if len(state.Violations) > 0 {
+		u.t.Fatalf("%s\n%s", strings.Join(state.Violations, "\n"), u.lastSteps())
+	}
+	return state
+}
+
+func (u *randomUser) lastSteps() string {
+	last := u.steps[max(0, len(u.steps)-reportedSteps):]
+	return fmt.Sprintf("the last of %d steps were:\n%s", len(u.steps), strings.Join(last, "\n"))
+}
+
+// await waits until a script returns true.
+func (u *randomUser) await(what, script string) {
+	u.page.until(what, func() (bool, string) {
+		if Eval[bool](u.page, script) {
+			return true, ""
+		}
+		shown, err := u.page.Text()
+		return false, fmt.Sprintf("the page shows %s%s\n%s", short(shown), text(err), u.lastSteps())
+	})
+}
+
+// step takes one of the steps that are possible in a state.
+func (u *randomUser) step(state pageState) {
+	var choices []func()
+	add := func(weight int, f func()) {
+		for range weight {
+			choices = append(choices, f)
+		}
+	}
+	for _, kind := range u.uses {
+		var controls []control
+		for _, c := range state.Controls {
+			if kind.name.MatchString(c.Name) {
+				controls = append(controls, c)
+			}
+		}
+		if len(controls) > 0 {
+			add(kind.weight, func() { kind.use(u, pick(u.random, controls...)) })
+		}
+	}
+	add(1, func() { u.write(u.anyPath(pick(u.random, "ann", "bob"))) })
+	add(2, u.changeNetwork)
+	add(1, func() { u.press(pick(u.random, "Enter", "Escape")) })
+	add(1, u.navigate)
+	if !state.HasDialog {
+		add(3, u.navigate)
+		add(2, u.changeUser)
+	}
+	pick(u.random, choices...)()
+}
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func (u *randomUser) log(format string, args ...any) {
+	u.steps = append(u.steps, fmt.Sprintf(format, args...))
+}
+
+// hesitate sometimes gives the page the time to change.
+func (u *randomUser) hesitate() {
+	if u.random.IntN(2) == 0 {
+		u.check(idleWait)
+	}
+}
+
+// anyRoot returns a subtree that the user may change.
+func (u *randomUser) anyRoot(user string) string {
+	return pick(u.random, append([]string{"/" + user}, sharedRoots...)...)
+}
+
+func (u *randomUser) anyPath(user string) string {
+	return u.anyRoot(user) + "/" + pick(u.random, childNames...)
+}
+
+// newValue returns a unique value, which names its owner if the path is in a private subtree.
+func (u *randomUser) newValue(path string) string {
+	u.values++
+	owner, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	if _, isPrivate := otherUser[owner]; isPrivate {
+		return fmt.Sprintf("only-%s-%d", owner, u.values)
+	}
+	return fmt.Sprintf("value-%d", u.values)
+}
+
+// write changes a znode as another client.
+func (u *randomUser) write(path string) {
+	u.log("another client writes %s", path)
+	send(u.t, u.member, "root", "PUT", "/v1/znodes"+path+"?parents=true", u.newValue(path))
+}
+
+func (u *randomUser) changeNetwork() {
+	state := pick(u.random, reliable, reliable, slow, lossy, leaderless)
+	u.log("the network becomes %s", state)
+	u.network.set(state)
+}
+
+func (u *randomUser) navigate() {
+	roots := u.random.Perm(len(sharedRoots))
+	compare := fmt.Sprintf("#/compare?a=%s&b=%s", sharedRoots[roots[0]], sharedRoots[roots[1]])
+	route := pick(u.random, compare, compare, "#/tree"+u.anyRoot(u.user), "#/tree"+u.anyPath(u.user), "#/events", "back")
+	u.log("go to %s", route)
+	if route == "back" {
+		Eval[bool](u.page, `navigation.entries()[navigation.currentEntry.index - 1]?.sameDocument && history.back(), true`)
+		return
+	}
+	Eval[bool](u.page, "location.hash = "+quote(route)+", true")
+}
+
+// changeUser signs out, and signs in as the other user. A dialog that opens meanwhile, for example with the error of an
+// earlier write, would cover the controls, so they are operated by scripts.
+func (u *randomUser) changeUser() {
+	u.log("%s signs out", u.user)
+	const openLogin = `document.querySelector("header .tools button:is([title^='Show your identity'], [title='Not signed in'])").click(), true`
+	const loginForm = `document.querySelector("dialog:has([autocomplete=current-password]) form")`
+	Eval[bool](u.page, openLogin)
+	u.await("the login dialog is open", "!!"+loginForm)
+	Eval[bool](u.page, `[...`+loginForm+`.elements].find((e) => e.textContent === "Sign out").click(), true`)
+	u.await("the user is signed out", `!sessionStorage.getItem("holt.login") && !`+loginForm)
+	u.hesitate()
+	u.user = otherUser[u.user]
+	u.log("%s signs in", u.user)
+	Eval[bool](u.page, openLogin)
+	u.await("the login dialog is open", "!!"+loginForm)
+	// The form is submitted until it closes, because a request can time out on a busy machine. A busy form ignores it.
+	u.await("the next user is signed in", fmt.Sprintf(`{
+		const form = %s
+		if (form) {
+			form.querySelector("[autocomplete=username]").value = %q
+			form.querySelector("[autocomplete=current-password]").value = %q
+			form.requestSubmit()
+		}
+		!form && !!sessionStorage.getItem("holt.login")
+	}`, loginForm, u.user, "secret-of-"+u.user))
+}
+
+func (u *randomUser) press(key string) {
+	u.log("press %s", key)
+	u.page.Press(key)
+}
+
+// click clicks once or twice at the place where the control was. The page may change before and during each click.
+func (u *randomUser) click(c control) {
+	count := pick[int64](u.random, 1, 1, 2)
+	u.log("click %d times on %s", count, c.Name)
+	event := input.DispatchMouseEventParams{X: c.X, Y: c.Y, Button: input.MouseButtonLeft}
+	for event.ClickCount = 1; event.ClickCount <= count; event.ClickCount++ {
+		if event.ClickCount > 1 {
+			u.hesitate()
+		}
+		u.page.mouse(input.DispatchMouseEventTypeMousePressed, event)
+		u.hesitate()
+		u.page.mouse(input.DispatchMouseEventTypeMouseReleased, event)
+	}
+}
+
+// typeInto replaces the text of a field, unless the field has disappeared.
+func (u *randomUser) typeInto(c control, text string) {
+	u.log("type %q into %s", text, c.Name)
+	if Eval[bool](u.page, "focusField("+quote(c.Name)+")") {
+		u.page.Press("Control+a")
+		u.page.Paste(text)
+	}
+}
+
+// typeRoot types only shared subtrees, so that no private value is copied to a place where the other user may read it.
+func (u *randomUser) typeRoot(c control) { u.typeInto(c, pick(u.random, sharedRoots...)) }
+
+func (u *randomUser) typeName(c control) { u.typeInto(c, pick(u.random, childNames...)) }
+
+func (u *randomUser) typeValue(c control) {
+	_, path, _ := strings.Cut(c.Name, " of ")
+	u.typeInto(c, u.newValue(path))
+}
+
+func (u *randomUser) typeDocument(c control) { u.typeInto(c, u.document()) }
+
+func (u *randomUser) document() string {
+	var text strings.Builder
+	for _, name := range childNames {
+		fmt.Fprintf(&text, "%s: %s\n", name, u.newValue(""))
+	}
+	return text.String()
+}
+
+// chooseImport chooses a document or an export.
+func (u *randomUser) chooseImport(control) {
+	name := fmt.Sprint(u.values, ".yaml")
+	content := u.document()
+	if u.random.IntN(3) > 0 {
+		name += ".ndjson"
+		content = send(u.t, u.member, "root", "GET", "/v1/tree"+pick(u.random, sharedRoots...)+"?include=data,acl", "")
+	}
+	u.log("choose the file %s", name)
+	file := filepath.Join(u.t.TempDir(), name)
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		u.t.Fatal(err)
+	}
+	_ = u.page.tryGive("dialog input[type=file]", file) // The dialog may have closed.
+}
+
+// networkState is a kind of fault that affects the requests for data.
+type networkState string
+
+const (
+	reliable   networkState = "reliable"
+	slow       networkState = "slow"
+	lossy      networkState = "lossy"
+	leaderless networkState = "leaderless"
+)
+
+// maxResponseDelay limits the delay of a slow response.
+const maxResponseDelay = 400 * time.Millisecond
+
+// dataRoutes matches the requests that an unreliableNetwork affects.
+var dataRoutes = regexp.MustCompile(`^/v1/(znodes|children|tree|documents|txn|limits|history|acl)`)
+
+// unreliableNetwork delays, loses and rejects requests between the page and the member.
+type unreliableNetwork struct {
+	mu     sync.Mutex // guards the fields below
+	random *rand.Rand
+	state  networkState
+}
+
+func (n *unreliableNetwork) set(state networkState) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.state = state
+}
+
+// draw returns the current state and a random number below 1.
+func (n *unreliableNetwork) draw() (networkState, float64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.state, n.random.Float64()
+}
+
+func (n *unreliableNetwork) serve(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+	if !dataRoutes.MatchString(r.URL.Path) {
+		return false
+	}
+	state, chance := n.draw()
+	writes := r.Header.Get("Idempotency-Key") != ""
+	switch {
+	case state == slow:
+		release := make(chan struct{})
+		time.AfterFunc(time.Duration(chance*float64(maxResponseDelay)), func() { close(release) })
+		respondLate(w, r, next, make(chan struct{}), release)
+	case state == lossy && (chance < 0.1 || (writes && chance < 0.7)):
+		dropResponse(w, r, next)
+	case state == leaderless && writes:
+		respondWithoutLeader(w)
+	default:
+		return false
+	}
+	return true
+}
+
+// respondWithoutLeader rejects a write as a member without a leader does.
+func respondWithoutLeader(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.Header().Set("Holt-Zxid", "1")
+	w.WriteHeader(http.StatusServiceUnavailable)
+	_, _ = io.WriteString(w, `{"status":503,"code":"no_leader"}`) // The page may have disconnected.
+}

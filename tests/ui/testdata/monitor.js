@@ -1,0 +1,176 @@
+// Runs in the page during the seeded test. It compares each write with what the page showed when a gesture began, and
+// lists the controls that a user can reach. It knows only the page's visible content, and none of its modules.
+{
+  const VALUE = /(?:only-\w+|value)-\d+/g // matches the values of the test, each of which is unique
+  const WRITE_LABEL = /^(Copy|Delete|Import|Save|Apply|Create|Undo)\b/
+
+  // A permit is what one gesture allows: a single write, while the element scope is open. If the permit has a root, the
+  // paths must begin with it. If it has the text that was shown, that must contain them.
+  const permits = []
+  const permitOfKey = new Map()
+  const violations = []
+
+  const labelOf = (e) => (e.ariaLabel || e.labels?.[0]?.textContent || e.textContent).trim()
+  const field = (label) => [...document.querySelectorAll("input")].find((e) => labelOf(e) === label)
+  const topDialog = () => [...document.querySelectorAll("dialog[open]")].at(-1)
+  const userOf = (login) => atob((login || "").replace("Basic ", "")).split(":")[0]
+  const currentUser = () => userOf(sessionStorage.getItem("holt.login"))
+  const rootOf = (side) => field(`${side}: path`).value
+  const shownZnode = () => location.hash.replace(/^#\/tree|\?.*/g, "")
+
+  function dialogPermit(dialog) {
+    const title = dialog.querySelector("h2").textContent
+    const text = dialog.innerText
+    const permit = { scope: dialog, gesture: title, shown: text, showsValues: false }
+    if (title === "Save changes?") return { ...permit, shown: `${shownZnode()} ${text}`, showsValues: true }
+    if (title === "Apply changes?") return { ...permit, showsValues: true }
+    if (title === "Create a znode") {
+      const data = dialog.querySelector("textarea") // It is disabled if the data comes from a file.
+      return { ...permit, shown: `${text} ${data.value}`, showsValues: !data.disabled }
+    }
+    if (title.startsWith("Copy all")) return { ...permit, root: rootOf(title.at(-1)) }
+    if (title === "The parent is missing") return { ...permit, shown: `${shownZnode()} ${document.body.innerText}` }
+    if (title !== "Import") return permit
+    const root = field("To").value
+    if (text.includes("No preview is available")) return { ...permit, shown: root }
+    const showsReplacement = field("Replace data and ACLs that differ").checked && !/[1-9]\d* conflicting/.test(text)
+    return { ...permit, root, mayReplace: showsReplacement }
+  }
+
+  function permitFor(control) {
+    const dialog = control.closest("dialog")
+    if (dialog) return dialogPermit(dialog)
+    const editing = control.closest(".inline-value > .row")
+    if (editing) {
+      const input = editing.querySelector("input")
+      return { scope: editing, gesture: "Save a value", shown: `${labelOf(input)} ${input.value}`, showsValues: true }
+    }
+    const toast = control.closest(".toast")
+    if (toast) return { scope: document.body, gesture: "Undo", root: toast.innerText.match(/\/[\w/]+/)?.[0] }
+    if (labelOf(control) === "Create it again") return { scope: document.body, gesture: "Create", shown: shownZnode() }
+    const [gesture, side, name] = labelOf(control).match(/^(?:Copy to|Delete in) ([AB]): (.*)/) || []
+    return side && { scope: document.body, gesture, root: `${rootOf(side)}/${name}` }
+  }
+
+  function record(control) {
+    const permit = control && permitFor(control)
+    if (permit) permits.push({ ...permit, user: currentUser() })
+  }
+  // The permit reflects the page at the first event of a press, but only the next event tells a second click.
+  let beforePress = 0
+  addEventListener("pointerdown", (e) => {
+    const button = e.target.closest("button")
+    beforePress = permits.length
+    if (button && WRITE_LABEL.test(labelOf(button))) record(button)
+  }, true)
+  addEventListener("mousedown", (e) => {
+    if (e.detail > 1) permits.length = beforePress
+  }, true)
+  addEventListener("keydown", (e) => {
+    if (e.key === "Enter" && !e.repeat) record(e.target)
+  }, true)
+
+  /** Returns the paths and the new values of a request, or null if it only reads. */
+  async function effectsOf(method, url, body) {
+    const text = await new Response(body).text()
+    const [, resource, path = "/"] = url.pathname.match(/^\/v1\/(\w+)(.+)?/)
+    if (resource === "txn") {
+      const ops = JSON.parse(text).ops.filter((op) => !["get", "exists", "check"].includes(op.op))
+      return ops.length ? { paths: ops.map((op) => op.path), values: text.match(VALUE) || [] } : null
+    }
+    if (method !== "PATCH") return { paths: [path], values: text.match(VALUE) || [] }
+    const { base, document: edited } = JSON.parse(text)
+    const kept = JSON.stringify(base).match(VALUE) || []
+    return { paths: [path], values: (edited.match(VALUE) || []).filter((value) => !kept.includes(value)) }
+  }
+
+  function allows(permit, url, { paths, values }) {
+    // A copy or an undo that creates a directory restores its sequence counter with a second request.
+    const restoresCounter = url.pathname.startsWith("/v1/tree/") && !url.search
+    if (restoresCounter) return !!permit.written?.includes(paths[0])
+    if (permit.written) return false
+    return paths.every((path) => permit.shown?.includes(path) ?? true) &&
+      paths.every((path) => path.startsWith(permit.root ?? "")) &&
+      (!permit.showsValues || values.every((value) => permit.shown.includes(value))) &&
+      (!url.searchParams.has("replace") || permit.mayReplace)
+  }
+
+  let writes = 0
+  async function check(method, url, { headers, body }) {
+    // The state is recorded before the first await, because it must be that in which the request was sent.
+    const candidates = permits.toReversed().map((permit) => ({ permit, isOpen: permit.scope.isConnected }))
+    const effects = await effectsOf(method, url, body)
+    if (!effects) return
+    const key = headers.get("Idempotency-Key")
+    const matching = candidates.filter(({ permit }) =>
+      permitOfKey.has(key) ? permit === permitOfKey.get(key) : allows(permit, url, effects))
+    const { permit, isOpen } = matching.find((candidate) => candidate.isOpen) || matching[0] || {}
+    const write = `${method} ${url.pathname}${url.search} with ${JSON.stringify(effects)}`
+    if (!permit) {
+      const last = candidates[0]?.permit
+      const shown = JSON.stringify(last?.shown ?? last?.root)
+      violations.push(`${write} was not shown; the last gesture was "${last?.gesture}" on ${shown}`)
+      return
+    }
+    if (!permitOfKey.has(key)) writes++
+    permit.written ??= effects.paths
+    if (key) permitOfKey.set(key, permit)
+    if (!isOpen) violations.push(`${write} was sent after "${permit.gesture}" had been cancelled`)
+    const sender = userOf(headers.get("Authorization"))
+    if (sender !== permit.user) violations.push(`${write} of ${permit.user} was sent as "${sender}"`)
+  }
+
+  const send = fetch
+  let pendingRequests = 0
+  window.fetch = (address, options) => {
+    const url = new URL(address, location.href)
+    const isRead = ["GET", "HEAD"].includes(options.method || "GET") || url.searchParams.has("dry_run")
+    if (!isRead) void check(options.method, url, options)
+    pendingRequests++
+    return send(address, options).finally(() => pendingRequests--)
+  }
+  window.confirm = () => true
+
+  function checkValues() {
+    const fields = [...document.querySelectorAll("input, textarea")].map((e) => e.value)
+    const content = [document.documentElement.textContent, ...fields].join(" ")
+    const user = currentUser()
+    const foreign = content.match(/only-[a-z]+-\d+/g)?.find((value) => !value.startsWith(`only-${user}-`))
+    if (foreign) violations.push(`${foreign} remains on the page of "${user}" at ${location.hash}`)
+  }
+
+  function nameOf(control) {
+    const place = control.closest("dialog") ? "dialog" : control.closest(".toast") ? "toast" : "view"
+    const isField = control.nodeName !== "BUTTON" && control.type !== "checkbox"
+    return `${place} ${isField ? "field" : "button"} ${labelOf(control)}`
+  }
+  const controls = () => [...(topDialog() || document).querySelectorAll("button, input, textarea, [contenteditable]")]
+
+  window.focusField = (name) => {
+    const found = controls().find((control) => nameOf(control) === name)
+    found?.focus()
+    return found === document.activeElement
+  }
+
+  function reachableControls() {
+    return controls().flatMap((e) => {
+      const { left, top, width, height } = e.getBoundingClientRect()
+      const x = left + width / 2
+      const y = top + Math.min(height / 2, 12)
+      const isDone = e.type === "file" && e.files.length > 0
+      return width && !isDone && e.contains(document.elementFromPoint(x, y)) ? [{ name: nameOf(e), x, y }] : []
+    })
+  }
+
+  /** Reports the page's state. If patience is not 0, it first waits for up to that many ms until the page is idle. */
+  window.inspectPage = async (patience) => {
+    checkValues()
+    const until = performance.now() + patience
+    for (let idleChecks = 0; idleChecks < 2 && performance.now() < until;) {
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      idleChecks = pendingRequests ? 0 : idleChecks + 1
+    }
+    checkValues()
+    return { violations, writes, controls: reachableControls(), hasDialog: !!topDialog() }
+  }
+}
