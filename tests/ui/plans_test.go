@@ -55,6 +55,18 @@ func TestAComparisonCopiesOnlyWhatItShows(t *testing.T) {
 	s.wantDocument("/prod", `{"banner":"old","db":"prod-db","pool":"large"}`)
 }
 
+// A comparison that has failed is repeated, even if its link spells the paths differently from the form's own link.
+func TestAFailedComparisonIsTriedAgain(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := twoSubtrees(t)
+	p := chromium.Open(t, s.URL+"/ui/#/compare?a=%2Fstaging&b=%2Fnew", Options{})
+	p.See("There is no such znode.")
+	s.put("/new/db", "new-db")
+	p.Click("button", "Try again")
+	p.Find("button", "Copy to B: db")
+}
+
 // The preview of an import follows the path as it is typed. A click that began before it appeared writes nothing.
 func TestAnImportWaitsForThePreviewOfItsPath(t *testing.T) {
 	tier.Long(t)

@@ -370,3 +370,15 @@ func TestAChangeTouchesItsRowAlone(t *testing.T) {
 		return p.Has("treeitem", "c000005") && !p.Has("treeitem", "c000005 ● changed"), "the row still has its label"
 	})
 }
+
+func TestALinkWithASortOrderShowsItsRows(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/app/one", "1")
+	put(t, m, "/app/two", "2")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app/two?sort=modified", Options{})
+	for _, name := range []string{"app", "one", "two"} {
+		p.Find("treeitem", name)
+	}
+}

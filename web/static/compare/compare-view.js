@@ -96,7 +96,10 @@ export function compareView(app, address) {
       route.updateQuery(query())
       shownFor = String(route.address.query)
       void compare()
-    } else route.go(to)
+    } else {
+      shownFor = "" // The current URL may be another spelling of the same query.
+      route.go(to)
+    }
   }
 
   async function compare() {
