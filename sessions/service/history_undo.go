@@ -29,8 +29,8 @@ type undoPlanner struct {
 // evicted independently of the versions, so they usually tell whether a gap in the timelines matters.
 type transactionEvents struct {
 	written, deleted map[znode.Path]bool
-	// lostBelow holds the nearest remembered ancestor of each deleted znode whose earlier life is in no timeline. Such a znode
-	// has been forgotten, unless it was ephemeral or was created by the same transaction.
+	// lostBelow holds the nearest remembered ancestor of each changed or deleted znode whose earlier life is in no timeline. Such a
+	// znode has been forgotten, unless it was ephemeral or was created by the same transaction.
 	lostBelow map[znode.Path]bool
 }
 
@@ -49,11 +49,13 @@ func (p *undoPlanner) readEvents() *transactionEvents {
 			if e.Type == znode.NodeChildrenChanged || e.Type == znode.SessionEnded || e.Cause != 0 || !p.Path.Covers(e.Path) {
 				continue
 			}
+			isFirstChange := e.Type == znode.NodeDataChanged && !events.written[e.Path]
 			events.written[e.Path] = true
-			if e.Type != znode.NodeDeleted {
+			if e.Type == znode.NodeDeleted {
+				events.deleted[e.Path] = true
+			} else if !isFirstChange {
 				continue
 			}
-			events.deleted[e.Path] = true
 			if remembered := p.nearestRemembered(e.Path); remembered != e.Path {
 				events.lostBelow[remembered] = true
 			}
@@ -148,7 +150,7 @@ func (p *undoPlanner) visit(t znode.Timeline, above ancestry) (deleted bool, err
 	isForgottenTop := hadPredecessor && path == p.Path // No parent in the scope reports this gap.
 	written := before != after || t.Born() == p.Transaction || isForgottenTop ||
 		isRemembered && after < 0 && p.events != nil && p.events.written[path]
-	lostChild := p.Recursive && (t.LastForgottenChild() == p.Transaction || hasGap && p.mayHaveDeletedChildren(t, before, after))
+	lostChild := p.Recursive && (t.LastForgottenChild() == p.Transaction || hasGap && p.mayHaveWrittenChildren(t, before, after))
 	p.found = p.found || written || lostChild
 	switch {
 	case denied != nil && (written || lostChild):
@@ -192,9 +194,9 @@ func (p *undoPlanner) mayHaveHadPredecessor(t znode.Timeline) bool {
 	return t.Born() > p.Transaction || p.events == nil || p.events.deleted[t.Path()]
 }
 
-// mayHaveDeletedChildren reports whether there is evidence that the transaction deleted some of the forgotten descendants of t.
+// mayHaveWrittenChildren reports whether there is evidence that the transaction wrote some of the forgotten descendants of t.
 // Without its events, the only evidence is that it deleted the znode of t itself.
-func (p *undoPlanner) mayHaveDeletedChildren(t znode.Timeline, before, after int) bool {
+func (p *undoPlanner) mayHaveWrittenChildren(t znode.Timeline, before, after int) bool {
 	if p.events != nil {
 		return p.events.lostBelow[t.Path()]
 	}
@@ -232,6 +234,8 @@ func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *zno
 	if old != nil && written != nil && !sameKind(old, written) && !sameKind(old, current) {
 		isAsWritten := !erased && sameKind(current, written) && sameValue(current, written, withACL)
 		switch {
+		case !isAsWritten && sameKind(current, written) && sameValue(current, old, withACL) && current.Created() > 0:
+			// An earlier undo has restored all that the children allowed.
 		case !isAsWritten:
 			return nil, p.changedSince(t, p.Transaction)
 		case current.NumChildren() == 0:

@@ -145,6 +145,14 @@ func TestUndoIsExactOrSaysThatItIsNot(t *testing.T) {
 			want: " []", wantWithoutEvents: expired,
 		},
 		{
+			name: "a changed key that was forgotten and has returned", path: "/a", steps: []string{"/a/b=old", "/a/b=new /a/c=", "/a/b", "evict", "/a/b=new"},
+			want: expired,
+		},
+		{
+			name: "a new key that was changed and then forgotten", path: "/a", steps: []string{"/a=", "/a/b=1 /a/b=2 /a/c=", "/a/b", "evict"},
+			want: "/a= [{/a unknown_children}]", wantWithoutEvents: expired,
+		},
+		{
 			name: "a busy key", path: "/a", steps: []string{"/a/busy=1", "/a/busy=2 /a/b=", "/a/busy=3", "evict"},
 			want: expired, wantWithoutEvents: "/a= /a/busy=3 [{/a/busy unknown_version}]",
 		},
@@ -313,4 +321,17 @@ func TestRandomUndosAreExactOrRefuseOrWarn(t *testing.T) {
 		t.Errorf("want at least %d undos with each outcome", len(seeds))
 	}
 	t.Logf("%d undos were exact, %d expired and %d warned", exact, expired, warned)
+}
+
+// An undo that could restore only the data of a replaced znode can be repeated like any other.
+func TestUndoOfAReplacedParentCanBeRepeated(t *testing.T) {
+	s := newUndoScene(t, largeHistory)
+	s.play("+/a=old", "/a /a=new")
+	request := RevertRequest{Path: znode.MustPath("/a"), Transaction: s.State().Zxid, Recursive: true}
+	s.play("/a/b=")
+	for _, want := range []int{1, 0} {
+		if plan, err := s.undo(request); err != nil || plan.Changes != want {
+			t.Fatalf("the undo returned %+v, %v, want %d changes", plan, err, want)
+		}
+	}
 }
