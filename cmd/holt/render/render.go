@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/url"
 	"sync"
 	"text/template"
 	"time"
@@ -150,11 +151,13 @@ func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptio
 		}
 		timer.Reset(min(options.Quiet, time.Until(deadline)))
 	}
-	accessWatcher.Go(func() {
-		if t.awaitHiddenDeletion(watching, c) {
-			noteChange()
-		}
-	})
+	for _, parents := range splitForURLs(t.parents) {
+		accessWatcher.Go(func() {
+			if t.awaitHiddenDeletion(watching, c, parents) {
+				noteChange()
+			}
+		})
+	}
 	watch := t.used.watchOptions()
 	watch.Since, watch.SkipUnreadable = &t.zxid, t.skipUnreadable
 	for m, err := range c.Watch(watching, watch) {
@@ -190,16 +193,28 @@ func (t *Template) awaitLostAccess(ctx context.Context, c *client.Client) bool {
 
 // awaitHiddenDeletion reports whether a znode may have been deleted after it became unreadable. It covers the subtrees that
 // awaitLostAccess cannot watch, because parts of them were unreadable from the start. Only the parent reports such a deletion.
-func (t *Template) awaitHiddenDeletion(ctx context.Context, c *client.Client) bool {
-	if len(t.parents) == 0 {
-		return false
-	}
-	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: t.parents, Only: "children", Since: &t.zxid}) {
+func (t *Template) awaitHiddenDeletion(ctx context.Context, c *client.Client, parents []string) bool {
+	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: parents, Only: "children", Since: &t.zxid}) {
 		if errors.Is(err, client.NoAuth) || m.Kind == client.Reset || len(m.Events) > 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// splitForURLs divides paths into groups that each fit the URL of one watch.
+func splitForURLs(paths []string) (groups [][]string) {
+	queryBytes := 0
+	for _, p := range paths {
+		size := len("&path=") + len(url.QueryEscape(p))
+		if len(groups) == 0 || queryBytes+size > maxPreviewQueryBytes {
+			groups = append(groups, nil)
+			queryBytes = 0
+		}
+		queryBytes += size
+		groups[len(groups)-1] = append(groups[len(groups)-1], p)
+	}
+	return groups
 }
 
 // limitedBuffer collects up to MaxOutputBytes. It also ends an execution whose context is done; see addCancellation.

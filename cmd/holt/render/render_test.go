@@ -249,6 +249,39 @@ func TestWaitNoticesTheDeletionOfAnUnreadableZnode(t *testing.T) {
 	}
 }
 
+// The paths of the parents may exceed the limit of one URL.
+func TestWaitNoticesAHiddenDeletionAmongManyParents(t *testing.T) {
+	znodes := []string{"/services=", "/services/db=", "/services/db/password="}
+	var last string
+	for i := range 200 {
+		service := fmt.Sprintf("/services/s%0200d", i)
+		last = service + "/port"
+		znodes = append(znodes, service+"=", last+"=1")
+	}
+	s, c := newServer(t, znodes...)
+	entries, _ := client.ParseACL("auth::cdrwa")
+	hide := func(path string) {
+		if _, err := connect(t, s, "bob").SetACL(t.Context(), path, entries, client.Any()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hide("/services/db/password")
+	tmpl := mustParse(t, `{{range ls "/services"}}{{get (print .Path "/port") "none"}}{{end}}`)
+	textOf(t, c, tmpl)
+	hide(last)
+	s.Apply(znode.DeleteOp(znode.MustPath(last)))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := tmpl.Wait(ctx, c, WaitOptions{}); err != nil {
+		t.Errorf("Wait returned %v after the deletion, want nil", err)
+	}
+	for _, r := range s.Requests() {
+		if size := len(r.URL.RawQuery); size > 8<<10 {
+			t.Errorf("a request has a query of %d bytes, want at most the 8 KiB that proxies commonly allow", size)
+		}
+	}
+}
+
 // Wait returns for a change that affects what the last Render read, including the creation of a missing znode. It
 // ignores other changes, such as those of a znode that the template no longer reads or of a grandchild of a listed
 // znode.
