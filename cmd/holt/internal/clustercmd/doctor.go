@@ -121,7 +121,9 @@ func withoutNotes(findings []wire.Finding) []wire.Finding {
 const skippedChecks = "skipped_checks"
 
 // isGap reports whether a finding says that something was not checked.
-func isGap(f wire.Finding) bool { return f.Check == "endpoints" || f.Check == skippedChecks }
+func isGap(f wire.Finding) bool {
+	return f.Check == "endpoints" || f.Check == "member_unreachable" || f.Check == skippedChecks
+}
 
 var severityColours = map[wire.Severity]cli.Colour{wire.Critical: cli.Red, wire.Warning: cli.Yellow, wire.Info: cli.Green}
 

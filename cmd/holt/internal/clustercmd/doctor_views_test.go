@@ -64,9 +64,10 @@ func TestTheDoctorMergesTheFindingsOfSeveralEndpoints(t *testing.T) {
 
 func TestAllIsWellOnlyIfEverythingWasChecked(t *testing.T) {
 	for check, want := range map[string]string{
-		"backups":        "all is well (--all shows 1 note)\n",
-		"endpoints":      "no problem was found, but not everything could be checked\n\nINFO endpoints",
-		"skipped_checks": "no problem was found, but not everything could be checked\n\nINFO skipped_checks",
+		"backups":            "all is well (--all shows 1 note)\n",
+		"member_unreachable": "no problem was found, but not everything could be checked\n\nINFO member_unreachable",
+		"endpoints":          "no problem was found, but not everything could be checked\n\nINFO endpoints",
+		"skipped_checks":     "no problem was found, but not everything could be checked\n\nINFO skipped_checks",
 	} {
 		var out strings.Builder
 		err := new(Doctor).printFindings(&cli.Console{Out: &out}, []wire.Finding{{Check: check, Severity: wire.Info}}, nil)
