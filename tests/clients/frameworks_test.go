@@ -76,16 +76,24 @@ func TestALostLeadershipCancelsAStatementInPostgreSQL(t *testing.T) {
 }
 
 // Under gunicorn --preload -k gevent, eight requests look up holt's name and take locks at once, and a live value that the
-// master has opened keeps updating in the worker.
+// master has opened keeps updating in the worker. If the master is patched too, its threads survive in the worker, where they
+// must not update the value a second time.
 func TestAPreloadedClientWorksUnderGevent(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
+	t.Run("patched in the worker", func(t *testing.T) { testGevent(t, "") })
+	t.Run("patched in the master", func(t *testing.T) { testGevent(t, "import gevent.monkey\ngevent.monkey.patch_all()\n") })
+}
+
+func testGevent(t *testing.T, configuration string) {
+	file := filepath.Join(t.TempDir(), "configuration.py")
+	check(t, os.WriteFile(file, []byte(configuration), 0o644))
 	m := bin.NewMember(t, "a").Start().Ready()
 	put(t, m.Client(), "/colour", "blue")
 	local := testutil.Relay{Target: func() string { return m.HTTPAddr }}.Start(t, "127.0.0.1:0")
 	address := harness.FreeAddrs(t, "127.0.0.1", 1)[0]
 	env := []string{"HOLT_ENDPOINTS=" + strings.Replace(local, "127.0.0.1", "localhost", 1), "HOME=" + t.TempDir()}
-	cmd := command(t, env, frameworkProgram(t, "gunicorn"), "--preload", "-k", "gevent", "-b", address, "preloaded_app:app")
+	cmd := command(t, env, frameworkProgram(t, "gunicorn"), "-c", file, "--preload", "-k", "gevent", "-b", address, "preloaded_app:app")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Stderr = harness.NewLog(t, "gunicorn")
@@ -103,4 +111,8 @@ func TestAPreloadedClientWorksUnderGevent(t *testing.T) {
 	requests.Wait()
 	put(t, m.Client(), "/colour", "red")
 	awaitText(t, "http://"+address, "red")
+	harness.EventuallyObserved(t, time.Minute, "the master and the worker have one stream each", func() (any, bool) {
+		streams := m.Metric("holt_streams")
+		return streams, streams == 2
+	})
 }

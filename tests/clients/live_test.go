@@ -351,8 +351,8 @@ func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
 	}
 }
 
-// scriptResumedStreams makes the driver reconnect, and answers each stream that resumes at a position with an open event
-// and the given text. The stream then ends, or with stay remains silent. Streams that start anew reach the member.
+// scriptResumedStreams makes the driver reconnect, and responds to each stream that resumes at a position with an open event
+// and the given text. The stream then ends, or with stay remains silent. Streams without a position reach the member.
 func (d *driver) scriptResumedStreams(text string, stay bool) {
 	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		position := r.Header.Get("Last-Event-ID")

@@ -850,7 +850,7 @@ class Interruptions(Case):
         finally:
             sys.settrace(None)
         hold.__exit__(TimeLimit, TimeLimit(), None)
-        return False
+        return next(steps) > step  # Python ignores an exception in a finalizer.
 
     def test_an_interrupted_acquisition_leaves_nothing_behind(self):
         """Afterwards nothing is held, and no session is being renewed except for those that the client still uses."""

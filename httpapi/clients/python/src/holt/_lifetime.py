@@ -62,7 +62,7 @@ class PerProcess(Generic[_T]):
 
 
 def new_mutex() -> "threading.Lock":
-    """Looks the type up anew, because gevent may have replaced it since a preloaded program created the client."""
+    """Looks up the type each time, because gevent may have replaced it since a preloaded program created the client."""
     return threading.Lock()
 
 
