@@ -21,7 +21,6 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
-	"holt/raftfsm/background"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"
@@ -298,7 +297,8 @@ func TestARollingRestartOfTheAsyncioGuidesServiceRefusesNoRequest(t *testing.T) 
 	var served atomic.Int64
 	for range 2 {
 		load.Go(func() {
-			for background.Sleep(loaded, 10*time.Millisecond) {
+			for loaded.Err() == nil {
+				time.Sleep(10 * time.Millisecond)
 				instances := group.List()
 				if len(instances) == 0 {
 					t.Error("the balancer has no instance, want at least one")
