@@ -246,7 +246,7 @@ take() {
 	else
 		failure='the item is not text'
 	fi
-	kill "$renewer" 2>/dev/null || true
+	kill -s KILL "$renewer" 2>/dev/null || true # It ignores SIGTERM if the script does.
 
 	if [ -n "$failure" ]; then
 		request "${H-}/claims$claim&delay=10s" -X DELETE -d "$failure" # This returns the item.

@@ -140,6 +140,24 @@ func TestRenderFinishesItsReloadAfterSIGTERM(t *testing.T) {
 	}
 }
 
+// timeout(1) sends a signal to its command and then to its group. That is not a second signal of the user's.
+func TestRenderTakesSignalsInQuickSuccessionForOne(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newScriptEnv(t, `echo reloading; `+awaitRelease+`; echo reloaded`)
+	e.write("t", "text")
+	p := e.start("holt render t -o out --watch --reload 'sh program'")
+	p.Await("reloading")
+	p.Signal(syscall.SIGTERM)
+	time.Sleep(10 * time.Millisecond)
+	p.Signal(syscall.SIGTERM)
+	time.Sleep(repeatTime)
+	e.write("released", "")
+	if status, _ := p.Exit(); status != cli.ExitDone {
+		t.Errorf("got status %d and %q, want a finished reload", status, p.Output())
+	}
+}
+
 // The file on disk gets its reload even while a later change is rejected.
 func TestRenderRetriesAReloadWhileALaterChangeFailsItsCheck(t *testing.T) {
 	tier.Slow(t)

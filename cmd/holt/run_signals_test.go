@@ -140,6 +140,10 @@ func countedPrograms() []countedProgram {
 		{name: "script with exec", line: "sh -c 'true; exec " + direct + "'", processes: server, underHolt: server, withoutHolt: server},
 		{name: "script without exec", line: "sh program", processes: server, underHolt: server},
 		{name: "timeout", line: "timeout 1h " + direct, processes: server, underHolt: server, withoutHolt: server, repeats: true},
+		{
+			name: "setsid behind timeout", line: "timeout 1h setsid " + direct,
+			processes: server, underHolt: server, withoutHolt: server,
+		},
 		{name: "pipeline", line: "sh -c '" + direct + " | " + counter + "logger'", processes: pipeline, underHolt: pipeline},
 		{name: "nested holt", line: "holt lock /y -- " + direct, plain: direct, processes: server, underHolt: server, withoutHolt: server},
 		{name: "workers", line: direct + " worker", processes: pool, underHolt: server, withoutHolt: server},
@@ -347,6 +351,26 @@ func TestTheCleanupOfAServerBehindAScriptIsNotSignalled(t *testing.T) {
 	p.Signal(syscall.SIGTERM)
 	p.Await("stopping what the command left running")
 	e.expectSignals("cleanup")
+	p.Signal(syscall.SIGINT) // A second signal of the user's reaches the whole group.
+	e.expectSignals("cleanup", "SIGINT")
+}
+
+// A process that has survived its script may not pass SIGTERM on. Those below it still get one before SIGKILL.
+func TestAProcessBelowASurvivorGetsSIGTERMBeforeSIGKILL(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, line := range []string{"holt register /a --drain 1h -- " + counter + "server", "sh wrapper"} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			e := newCounterEnv(t)
+			e.write("wrapper", "trap : TERM; setsid "+counter+"server; exit")
+			p := e.start("holt lock /x --session-timeout 12s -- sh -c '" + line + "; exit'")
+			e.awaitCounters("server")
+			time.Sleep(repeatTime)
+			p.Signal(syscall.SIGTERM)
+			e.expectSignals("server", "SIGTERM")
+		})
+	}
 }
 
 // With --kill-after, timeout(1) must receive the signal itself, or it would never send SIGKILL.

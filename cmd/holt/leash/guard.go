@@ -315,8 +315,8 @@ func (g *guardian) supervise(messages <-chan string, children <-chan childEvent,
 			} else if e.pid == g.pid {
 				g.handleCommandEvent(e.status)
 			}
-		case <-stopRequests:
-			g.joinEnclosingStop()
+		case request := <-stopRequests:
+			g.handleRequest(request)
 		case <-time.After(g.sleepTime()):
 		}
 		if g.notification != 0 && g.notify(g.notification, time.Since(g.startedAt) >= startupTime) {
@@ -518,7 +518,7 @@ func (g *guardian) stopIfDue() {
 	if !g.backgroundEnd.IsZero() && g.background.onlyDaemonsRemain() {
 		g.backgroundEnd = time.Time{}
 	}
-	awaitsCheck := time.Now().Before(g.checkEnd) && !g.leaseAtRisk()
+	awaitsCheck := time.Now().Before(g.checkEnd) && !g.holderGone && !g.leaseAtRisk()
 	if g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 && !awaitsCheck {
 		g.terminate()
 	}

@@ -28,11 +28,15 @@ const maxNamedProcesses = 10
 // signal that no tool sends, and that the guardian of an older release ignores.
 const stopRequest = syscall.Signal(60)
 
+// lateRequest is like stopRequest, but only for a command that has not been sent SIGTERM at all, because its holder delays
+// or withholds that.
+const lateRequest = syscall.Signal(61)
+
 // becomeGuardian makes this process adopt its orphaned descendants. It also renames the process, so that it survives
-// "killall -9 holt" and can stop the command. The channel receives stopRequest.
+// "killall -9 holt" and can stop the command. The channel receives stopRequest and lateRequest.
 func becomeGuardian() (stopRequests <-chan os.Signal) {
-	requests := make(chan os.Signal, 1)
-	signal.Notify(requests, stopRequest)
+	requests := make(chan os.Signal, 2)
+	signal.Notify(requests, stopRequest, lateRequest)
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 	_ = os.WriteFile("/proc/self/comm", []byte(Subcommand), 0)
 	return requests
@@ -108,10 +112,18 @@ func (g *guardian) forwardToCommand(sig syscall.Signal) {
 // timeout(1) in a script, which would otherwise keep the lease after Ctrl-C. A nested holder serves its own processes.
 func (g *guardian) job(tree processTree) []process {
 	all := tree.ownDescendants(os.Getpid(), func(process) bool { return true })
-	groups := map[int]bool{g.group: true, g.pid: !g.exited}
+	groups := map[int]bool{g.group: true}
+	if !g.exited {
+		groups[g.pid] = true
+	}
 	for _, p := range all {
 		if p.pid == p.group && p.session == g.background.session && p.timeoutMode() != notTimeout {
 			groups[p.group] = true
+		}
+		if mode := p.timeoutMode(); groups[p.group] && (mode == timeoutOfGroup || mode == timeoutWithKill) {
+			for _, child := range tree[p.pid] {
+				groups[child.group] = true // timeout(1) signals its child in any group.
+			}
 		}
 	}
 	return slices.DeleteFunc(all, func(p process) bool {
@@ -149,6 +161,9 @@ func (g *guardian) sendTerm(urgent bool) (spared bool) {
 		switch r := g.received[p.id()]; {
 		case !urgent && g.isStopping(r):
 			spared = true
+			if !g.terminatedAt.IsZero() && time.Since(g.terminatedAt) >= g.grace/2 {
+				targets = append(targets, g.overlookedBelow(tree, p)...)
+			}
 		case r.signal == syscall.SIGTERM:
 		case p.isGuardian():
 			g.received.add(syscall.SIGTERM, p)
@@ -162,6 +177,34 @@ func (g *guardian) sendTerm(urgent bool) (spared bool) {
 		p.signal(syscall.SIGCONT) // A suspended process cannot act on the signal.
 	}
 	return spared
+}
+
+// overlookedBelow returns the descendants of a stopping process that its signal has missed because they were in another
+// process group. They must not get SIGKILL without SIGTERM. It asks a nested guardian to see to its own.
+func (g *guardian) overlookedBelow(tree processTree, stopping process) (found []process) {
+	signalledAt := g.received[stopping.id()].at
+	for _, p := range tree.ownDescendants(stopping.pid, func(process) bool { return true }) {
+		switch {
+		case p.group == stopping.group || !p.startedBy(signalledAt) || g.received[p.id()].signal == syscall.SIGTERM:
+		case p.isGuardian():
+			p.signal(lateRequest)
+		default:
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// handleRequest responds to a signal from an enclosing guardian.
+func (g *guardian) handleRequest(request os.Signal) {
+	switch {
+	case request == stopRequest:
+		g.joinEnclosingStop()
+	case g.termAskedAt.IsZero() && g.terminatedAt.IsZero() && !g.enclosed && !g.termCovered:
+		g.termCovered = true
+		g.noteSignal(syscall.SIGTERM)
+		g.sweep(false)
+	}
 }
 
 // deliver makes a signal reach each of the targets once, and records it.
@@ -323,7 +366,10 @@ func (g *guardian) notify(sig syscall.Signal, force bool) bool {
 func killSurvivors(id string, group int, ownUntil time.Time) {
 	session, _ := unix.Getsid(0) // It cannot fail for the calling process.
 	// The system does not reuse the ID of a group for as long as one of its members is left.
-	isOldMember := func(p process) bool { return p.group == group && p.session == session && p.startedBy(ownUntil) }
+	// A command behind setsid(1) also leads its own session.
+	isOldMember := func(p process) bool {
+		return p.group == group && (p.session == session || p.session == group) && p.startedBy(ownUntil)
+	}
 	if group > 0 && slices.ContainsFunc(listProcesses(), isOldMember) {
 		_ = syscall.Kill(-group, syscall.SIGKILL)
 	}

@@ -87,3 +87,6 @@ func killSurvivors(_ string, group int, _ time.Time) {
 		_ = syscall.Kill(-group, syscall.SIGKILL)
 	}
 }
+
+// handleRequest is never called, because guardians send no requests on these systems.
+func (*guardian) handleRequest(os.Signal) {}

@@ -29,6 +29,8 @@ const (
 	maxRenderRetry   = 30 * time.Second
 	// reloadGrace is how long a reload may still take after holt has been asked to stop.
 	reloadGrace = 10 * time.Second
+	// signalEchoTime is how soon after a signal another counts as the same. timeout(1) sends each one twice.
+	signalEchoTime = 100 * time.Millisecond
 )
 
 type Render struct {
@@ -143,11 +145,14 @@ func withReloadGrace(ctx context.Context) (context.Context, context.CancelFunc) 
 	running.Go(func() {
 		stopping := ctx.Done()
 		var expired <-chan time.Time
-		for count := 0; reloading.Err() == nil; {
+		var firstSignalAt time.Time
+		for reloading.Err() == nil {
 			select {
 			case sig := <-signals:
-				count++
-				if count > 1 || sig == os.Interrupt {
+				if firstSignalAt.IsZero() {
+					firstSignalAt = time.Now()
+				}
+				if time.Since(firstSignalAt) > signalEchoTime || sig == os.Interrupt {
 					cancel(fmt.Errorf("holt was interrupted: %w", context.Canceled))
 				}
 			case <-stopping:
