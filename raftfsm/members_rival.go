@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -111,7 +112,8 @@ func (n *Node) watchRivals() {
 				task.Peer = name
 				reported[name] = background.Track(n.log, task)
 			}
-			reported[name].Report(fmt.Errorf("its lineage is %s, and that of %s is %s", report.Lineage, n.cfg.Name, n.lineage()))
+			own := cmp.Or(n.lineage().String(), "not set")
+			reported[name].Report(fmt.Errorf("its lineage is %s, and that of %s is %s", report.Lineage, n.cfg.Name, own))
 		}
 		for name, status := range reported {
 			if _, isRival := rivals[name]; !isRival {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/acl"
 	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
@@ -56,6 +57,8 @@ type RecoveryPlan struct {
 	Zxid, Lifted        znode.Zxid // the zxid before and after the recovery
 	Time                int64      // the time of the last transaction, in Unix milliseconds
 	Znodes, Sessions    int
+	// ZooKeeperSessions is the number of the sessions that the recovery ends, because they belong to ZooKeeper's clients.
+	ZooKeeperSessions int
 	// Resumed reports whether an interrupted recovery has already written the recovered state.
 	Resumed bool
 }
@@ -143,6 +146,31 @@ func (r *Recovery) open() error {
 	r.view.state.Time = max(state.Time, r.cfg.Now().UnixMilli()) // Otherwise ZxidBound would take the lift for a lead.
 	if state.Lineage != 0 {                                      // The old cluster may live on, and neither may delete the other's backups.
 		r.view.state.Lineage = newLineage()
+	}
+	return r.endZooKeeperSessions()
+}
+
+// endZooKeeperSessions ends the sessions of ZooKeeper's clients. Their protocol has no reset, so only the end of its session
+// tells a client that writes were lost. It follows the lift, so that its transactions reuse no zxid of those writes.
+func (r *Recovery) endZooKeeperSessions() error {
+	superuser, err := acl.NewWho(acl.ID{Scheme: acl.Super})
+	if err != nil {
+		return err
+	}
+	machine := znode.FromState(r.view.state)
+	for s := range r.view.state.Sessions.All(0) {
+		if !s.UsesZooKeeper() {
+			continue
+		}
+		kill := &znode.Txn{Ops: []znode.Op{znode.KillSessionOp(s.Owner)}, Who: superuser}
+		if res := machine.Apply(kill); res.Code != znode.OK {
+			return fmt.Errorf("ending session %s was rejected with %s", s.Owner, res.Code)
+		}
+		r.plan.ZooKeeperSessions++
+	}
+	if r.plan.ZooKeeperSessions > 0 {
+		r.view.state = machine.State()
+		r.plan.Lifted = r.view.state.Zxid
 	}
 	return nil
 }

@@ -78,6 +78,8 @@ func (h *hclogger) Log(level hclog.Level, msg string, args ...any) {
 	switch {
 	case expected[msg], disconnecting[msg] && disconnected(args), slices.Contains(args, any(errWithdrawn)):
 		level = hclog.Debug
+	case msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)): // The leader sends a snapshot instead.
+		level = hclog.Debug
 	case unreachable[msg]:
 		level = hclog.Warn
 		if !h.throttle.due(msg) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // Harmless conditions that the Raft library reports as errors, such as a closed connection, do not appear in a log at
@@ -32,6 +34,8 @@ func TestHarmlessRaftErrorsAreNotLoggedAsErrors(t *testing.T) {
 		{"no known peers, aborting election", nil, ""},
 		{"appendEntries rejected, sending older logs", nil, ""},
 		{"failed to get previous log", errors.New("not found"), ""},
+		{"failed to get log", raft.ErrLogNotFound, ""},
+		{"failed to get log", syscall.EIO, "ERROR"},
 		{"failed to take snapshot", reset, "ERROR"},
 	} {
 		var out bytes.Buffer

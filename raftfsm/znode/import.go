@@ -18,6 +18,10 @@ import (
 // importedName is the name of every imported session. The ZooKeeper port gives its own sessions the same name.
 const importedName = "zookeeper"
 
+// UsesZooKeeper reports whether the session belongs to one of ZooKeeper's clients. It goes by the session's name, and by its
+// takeovers, which only that protocol has.
+func (s *Session) UsesZooKeeper() bool { return s.Label.Name == importedName || s.takeovers > 0 }
+
 // spareImportZxids is how far an import continues above the zxid of its files. It covers 16 elections, which clients may
 // have seen while the ensemble was being stopped.
 const spareImportZxids = 17 << 32

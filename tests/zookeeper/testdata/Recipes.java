@@ -40,6 +40,8 @@ public class Recipes {
         try {
             if (args[1].equals("lock")) {
                 lockOnRequest(connect(args[0]));
+            } else if (args[1].equals("recovery")) {
+                lockAgainAfterALoss(args[0]);
             } else {
                 new Recipes().run(args[0]);
             }
@@ -85,6 +87,19 @@ public class Recipes {
                 System.out.println("released");
             }
         }
+    }
+
+    static void lockAgainAfterALoss(String hosts) throws Exception {
+        CuratorFramework client = CuratorFrameworkFactory.newClient(hosts, SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS, new RetryForever(50));
+        client.start();
+        AtomicInteger losses = new AtomicInteger();
+        client.getConnectionStateListenable().addListener((c, state) -> losses.addAndGet(state == ConnectionState.LOST ? 1 : 0));
+        new InterProcessMutex(client, "/lock").acquire();
+        System.out.println("acquired");
+        await("the session is lost", () -> losses.get() > 0);
+        System.out.println("lost");
+        new InterProcessMutex(client, "/lock").acquire();
+        System.out.println("acquired");
     }
 
     final List<CuratorFramework> clients = new ArrayList<>();

@@ -1,4 +1,4 @@
-"""A kazoo client that a test controls through standard input. Usage: kazoo_client.py HOSTS failover|lock"""
+"""A kazoo client that a test controls through standard input. Usage: kazoo_client.py HOSTS failover|lock|recovery"""
 
 import queue
 import sys
@@ -73,4 +73,17 @@ def lock(client):
             print("released")
 
 
-{"failover": failover, "lock": lock}[sys.argv[2]](connect())
+def recovery(client):
+    """Holds /lock until its session is lost, and then takes it again."""
+    states = queue.Queue()
+    client.add_listener(states.put)
+    assert client.Lock("/lock").acquire()
+    print("acquired")
+    while states.get(timeout=PATIENCE) != KazooState.LOST:
+        pass
+    print("lost")
+    assert client.retry(client.Lock("/lock").acquire)
+    print("acquired")
+
+
+{"failover": failover, "lock": lock, "recovery": recovery}[sys.argv[2]](connect())

@@ -34,7 +34,7 @@ into a new cluster instead.
 
 Warning: acknowledged writes that had not reached this member are lost. A write that was rejected, or that received no
 response, may turn out to have been applied. Locks and versions that were issued in the lost writes are void, and their
-holders are not notified.
+holders on the HTTP port are not notified.
 
 First stop the members that have lost their data. If a majority of them starts while no survivor is running, they form a
 new, empty cluster.
@@ -55,7 +55,9 @@ After the recovery:
   4. Add HOLT_AWAIT_DATA=true to this member's variables, so that it serves no empty tree if it loses its disk. Do so
      only once a znode has been written, and not if its HOLT_SEED has data.
 
-Clients need no changes. Watch streams receive a reset, and the sessions that this member knew about continue.
+Clients need no changes. Watch streams receive a reset, and the HTTP sessions that this member knew about continue.
+ZooKeeper's protocol cannot announce lost writes, so the recovery ends the sessions of its clients, which are named
+zookeeper. Their ephemeral znodes are deleted.
 
 If a recovery is interrupted, run it again. The member does not start until the recovery has finished.`
 }
@@ -79,6 +81,8 @@ type recoveryReport struct {
 	Znodes     int    `json:"znodes"`
 	Sessions   int    `json:"sessions"`
 	Resumed    bool   `json:"resumed"`
+	// ZooKeeperSessions is the number of the sessions that the recovery ends.
+	ZooKeeperSessions int `json:"zookeeper_sessions"`
 }
 
 // Run prints the recovery plan, and carries it out if --yes was given.
@@ -132,7 +136,7 @@ func (cmd *Recover) report(p raftfsm.RecoveryPlan) recoveryReport {
 	out := recoveryReport{
 		Done: cmd.Yes, Member: p.Self.Name, RaftAddr: p.Self.RaftAddr, URL: p.Self.URL, Voter: p.Voter, Others: otherMemberNames(p), Cluster: p.Cluster,
 		LastIndex: p.LastIndex, LastTerm: p.LastTerm, Zxid: uint64(p.Zxid), NewZxid: uint64(p.Lifted), Time: p.Time, Znodes: p.Znodes,
-		Sessions: p.Sessions, Resumed: p.Resumed,
+		Sessions: p.Sessions, Resumed: p.Resumed, ZooKeeperSessions: p.ZooKeeperSessions,
 	}
 	if cmd.Yes {
 		out.NewCluster = p.Renamed
@@ -162,6 +166,9 @@ func (cmd *Recover) printPlan(w io.Writer, p raftfsm.RecoveryPlan) error {
 	fmt.Fprintf(&b, "old cluster     %s, with %s\n", p.Cluster, cmp.Or(others, "no other members"))
 	fmt.Fprintf(&b, "last entry      index %d of term %d\n", p.LastIndex, p.LastTerm)
 	fmt.Fprintf(&b, "holds           zxid %d, %s, %s; last change %s\n", p.Zxid, plural.Count(p.Znodes, "znode"), plural.Count(p.Sessions, "session"), last)
+	if p.ZooKeeperSessions > 0 {
+		fmt.Fprintf(&b, "ends            %s of ZooKeeper's clients, which cannot otherwise learn of lost writes\n", plural.Count(p.ZooKeeperSessions, "session"))
+	}
 	if !p.Voter && others != "" {
 		fmt.Fprintf(&b, "warning         this member was not a voter, so its data may be older than any voter's\n")
 	}

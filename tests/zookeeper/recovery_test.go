@@ -1,0 +1,64 @@
+package zookeeper
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/tier"
+	"holt/tests/zookeeper/zktest"
+)
+
+// After holt recover, each of ZooKeeper's clients learns that its session has ended, and takes its lock again.
+func TestARecoveryEndsTheSessionsOfZooKeepersClients(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	programs := map[string]func(*testing.T, *zktest.Cluster, string) *zktest.Program{"kazoo": runKazoo}
+	if harness.Long() {
+		programs["Curator"] = runCurator
+	}
+	for name, run := range programs {
+		t.Run(name, func(t *testing.T) {
+			c := zktest.Start(t, bin, 1, nil)
+			program := run(t, c, "recovery")
+			program.Expect("acquired")
+			recoverMember(t, c.Members[0])
+			program.Expect("lost")
+			program.Expect("acquired")
+		})
+	}
+	t.Run("go-zookeeper", func(t *testing.T) {
+		c := zktest.Start(t, bin, 1, nil)
+		conn := zktest.Connect(t, roomyTimeout, c.Addrs()...)
+		check(t, zk.NewLock(conn, "/lock", zk.WorldACL(zk.PermAll)).Lock())
+		former := conn.SessionID()
+		recoverMember(t, c.Members[0])
+		harness.Eventually(t, zktest.Patience, "the client has another session", func() bool {
+			return conn.State() == zk.StateHasSession && conn.SessionID() != former
+		})
+		check(t, zk.NewLock(conn, "/lock", zk.WorldACL(zk.PermAll)).Lock())
+	})
+}
+
+// recoverMember recovers a member that has one ZooKeeper session, and checks that an HTTP session continues.
+func recoverMember(t *testing.T, m *harness.Member) {
+	t.Helper()
+	session, err := m.Client().OpenSession(t.Context(), roomyTimeout)
+	check(t, err)
+	_, err = session.Client().Create(t.Context(), "/http", nil, client.Ephemeral)
+	check(t, err)
+	m.Kill()
+	for _, confirmed := range []string{"--yes=false", "--yes"} {
+		out, err := bin.Command(t.Context(), "recover", "--data-dir", m.Dir, confirmed).CombinedOutput()
+		if want := "1 session of ZooKeeper's clients"; err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("holt recover %s = %v, want it to say %q:\n%s", confirmed, err, want, out)
+		}
+	}
+	zktest.AwaitServing(t, m.Start())
+	if _, err := session.Client().Put(t.Context(), "/http", nil, client.Exists()); err != nil {
+		t.Errorf("a write to the ephemeral znode of the HTTP session = %v, want success", err)
+	}
+}
