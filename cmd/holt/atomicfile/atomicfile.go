@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"syscall"
 
 	"holt/raftfsm/filename"
 )
@@ -17,10 +19,10 @@ import (
 // bufferSize is the size of the write buffer in bytes.
 const bufferSize = 256 << 10
 
-// Write calls write to produce the contents of a file. It writes a temporary file, syncs it and renames it to name. After
-// an error the temporary file is removed. An existing file keeps its mode, its owner and, on Linux, its POSIX ACL. A new
-// one gets mode 0600. Symbolic links are followed and stay in place. Anything that is not a regular file, such as a pipe,
-// is written directly.
+// Write calls write to produce the contents of a file. It writes a temporary file, syncs it, renames it to name and syncs
+// the directory. After an error the temporary file is removed. An existing file keeps its mode, its owner and, on Linux, its
+// POSIX ACL. A new one gets mode 0600. Symbolic links are followed and stay in place. Anything that is not a regular file, such
+// as a pipe, is written directly.
 func Write(name string, write func(io.Writer) error) error { return WriteChecked(name, write, nil) }
 
 // WriteChecked is like Write, but it calls check with the absolute path of the finished temporary file just before the
@@ -72,7 +74,23 @@ func WriteCheckedAs(name, extension string, write func(io.Writer) error, check f
 			return err
 		}
 	}
-	return os.Rename(f.Name(), name)
+	if err := os.Rename(f.Name(), name); err != nil {
+		return err
+	}
+	return syncDir(filename.Dir(name))
+}
+
+// syncDir makes a rename durable. It does nothing where that is impossible: in a directory that may be written but not read, on
+// Windows, and on some network file systems.
+func syncDir(name string) error {
+	dir, err := os.Open(name)
+	if err == nil {
+		err = errors.Join(dir.Sync(), dir.Close())
+	}
+	if runtime.GOOS == "windows" || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	return err
 }
 
 // maxLinks is the longest chain of symbolic links that is followed.

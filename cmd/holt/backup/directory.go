@@ -17,18 +17,7 @@ type Directory string
 
 // Put implements Store. The file and its name are durable when it returns.
 func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	err := atomicfile.Write(d.Path(name), func(w io.Writer) error { return write(contextWriter{ctx, w}) })
-	if err != nil {
-		return err
-	}
-	dir, err := os.Open(string(d))
-	if err == nil {
-		err = errors.Join(dir.Sync(), dir.Close())
-	}
-	if err != nil {
-		return errors.Join(err, d.Delete(ctx, name))
-	}
-	return nil
+	return atomicfile.Write(d.Path(name), func(w io.Writer) error { return write(contextWriter{ctx, w}) })
 }
 
 // Get implements Store.

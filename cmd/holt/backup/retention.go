@@ -40,17 +40,35 @@ func (s *Scheduler) isPlausible(b Info, now time.Time) bool {
 	return b.Bytes > 0 && b.Time.Before(now.Add(s.cfg.Every))
 }
 
+// noteListed records when each backup was first listed, and forgets those that are gone.
+func (s *Scheduler) noteListed(backups []Info) {
+	s.lastListing = time.Now()
+	listed := make(map[string]time.Time, len(backups))
+	for _, b := range backups {
+		listed[b.Name] = cmp.Or(s.firstListed[b.Name], s.lastListing)
+	}
+	s.firstListed = listed
+}
+
+// takenAt returns the latest time at which a backup of the last listing can have been taken, or zero if it is implausible.
+//
+// After a clock has been put back, the store has a backup that is dated in each of the next periods. None of them may count for
+// its period when that arrives, so no backup is taken to be newer than its first listing.
+func (s *Scheduler) takenAt(b Info, now time.Time) time.Time {
+	if !s.isPlausible(b, now) {
+		return time.Time{}
+	}
+	if listed := now.Add(s.firstListed[b.Name].Sub(s.lastListing)); listed.Before(b.Time) {
+		return listed
+	}
+	return b.Time
+}
+
 // sortByAge puts the oldest backup first. It goes by time, because zxids fall when the data directories are rolled back.
 // Implausible backups count as the oldest, so that they never displace good ones.
 func (s *Scheduler) sortByAge(backups []Info) {
 	now := s.cfg.Now()
-	taken := func(b Info) time.Time {
-		if !s.isPlausible(b, now) {
-			return time.Time{}
-		}
-		return b.Time
-	}
-	slices.SortStableFunc(backups, func(a, b Info) int { return taken(a).Compare(taken(b)) })
+	slices.SortStableFunc(backups, func(a, b Info) int { return s.takenAt(a, now).Compare(s.takenAt(b, now)) })
 }
 
 // prune deletes the cluster's oldest backups beyond Keep, but never the one that was just written. It returns an error

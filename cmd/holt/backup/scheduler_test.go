@@ -76,7 +76,10 @@ func (c *testCluster) start(shared bool, setUp func(*testMember)) *testMember {
 		Member: m, Store: m, Shared: shared, Every: m.every, Keep: 3, Recipients: m.recipients, Logger: m.tasks.Logger(slog.DiscardHandler),
 		Failed:    func(error) { c.locked(func() { m.failures++ }) },
 		Succeeded: func(at time.Time) { c.locked(func() { m.lastSuccess = at }) },
-		Now:       func() time.Time { return time.Now().Add(m.clockOffset) },
+		Now: func() (now time.Time) {
+			c.locked(func() { now = time.Now().Add(m.clockOffset) })
+			return now
+		},
 	})
 	c.locked(func() { c.members = append(c.members, m) })
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -459,5 +462,56 @@ func TestBackupsContinueWhileQueriesToOtherMembersAreSlow(t *testing.T) {
 		if got := c.uploads.Load(); got < 15 {
 			t.Errorf("%d uploads in five minutes, want at least 15", got)
 		}
+	})
+}
+
+// A member's clock is nine hours ahead for a while, and is then put back, with or without a restart. Its backups are dated in each
+// of the next periods. Every period must still get one backup, and the newest ones must be kept.
+func TestBackupsContinueAfterAClockIsPutBack(t *testing.T) {
+	for name, tt := range map[string]struct{ shared, restarts bool }{
+		"a running member": {}, "a restarted member": {restarts: true}, "a shared store": {shared: true, restarts: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newTestCluster(t, t.TempDir(), 1)
+				m := c.start(tt.shared, func(m *testMember) { m.clockOffset = 9 * time.Hour })
+				time.Sleep(time.Minute)
+				c.writeHourly(4)
+				if tt.restarts {
+					m.stop()
+					c.start(tt.shared, nil)
+				} else {
+					c.locked(func() { m.clockOffset = 0 })
+				}
+				if tt.shared {
+					c.start(true, nil)
+				}
+				time.Sleep(30 * time.Minute)
+				for hour := range 12 {
+					before := c.uploads.Load()
+					c.writeHourly(1)
+					if got := c.uploads.Load() - before; got != 1 {
+						t.Errorf("hour %d after the correction has %d backups, want 1", hour, got)
+					}
+				}
+				c.wantBackups(14, 15, 16)
+			})
+		})
+	}
+}
+
+// The state of a member that is cut off stays the same, but the cluster's may not.
+func TestTheBackupOfACutOffMemberDoesNotCountAsCurrent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		c.write()
+		m := c.start(false, func(m *testMember) { m.stale = c.machine.State() })
+		c.writeHourly(3)
+		synctest.Wait()
+		c.locked(func() {
+			if age := time.Since(m.lastSuccess); age != 3*time.Hour {
+				t.Errorf("the backup counts as %v old, want 3h", age)
+			}
+		})
 	})
 }

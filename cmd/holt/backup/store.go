@@ -14,7 +14,7 @@ import (
 
 // Store is a directory or a prefix in a bucket. Its errors name the location.
 type Store interface {
-	// Put stores the output of write under name. After an error, there is no new file of that name.
+	// Put stores the output of write under name. It never leaves an incomplete file of that name.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
 	// Get opens a file. The error wraps fs.ErrNotExist if the store exists but the file does not.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
@@ -57,8 +57,8 @@ var errUnverified = errors.New("the backup was stored, but could not be read bac
 // ErrMismatch means that a store returned other bytes than it was given.
 var ErrMismatch = errors.New("the stored file does not match the checksum of the backup")
 
-// Save stores the output of write under name, encrypted if there are recipients. It then reads the file back, and deletes
-// it if its checksum differs. A file that cannot be read back stays, because it may have replaced the only other backup.
+// Save stores the output of write under name, encrypted if there are recipients. It then reads the file back, and returns
+// ErrMismatch if its checksum differs. It never deletes the file, which may be the intact backup of another writer.
 func Save(ctx context.Context, store Store, name string, recipients Recipients, write func(io.Writer) error) error {
 	written := sha256.New()
 	err := store.Put(ctx, name, func(w io.Writer) error { return recipients.Encrypt(io.MultiWriter(w, written), write) })
@@ -70,7 +70,7 @@ func Save(ctx context.Context, store Store, name string, recipients Recipients, 
 		return fmt.Errorf("%w: %w", errUnverified, err)
 	}
 	if !bytes.Equal(stored, written.Sum(nil)) {
-		return errors.Join(fmt.Errorf("%s: %w", store.Path(name), ErrMismatch), discard(ctx, store, name))
+		return fmt.Errorf("%s: %w", store.Path(name), ErrMismatch)
 	}
 	return nil
 }

@@ -36,3 +36,24 @@ func TestSaveKeepsABackupThatItCannotReadBack(t *testing.T) {
 		t.Errorf("after Save(), Stat() = %v, want the unverified backup kept", err)
 	}
 }
+
+// contendedStore is a Store in which another writer replaces each file right after it was stored.
+type contendedStore struct{ Store }
+
+func (s contendedStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	other := func(w io.Writer) error {
+		_, err := io.WriteString(w, "another backup")
+		return err
+	}
+	return errors.Join(s.Store.Put(ctx, name, write), s.Store.Put(ctx, name, other))
+}
+
+func TestSaveKeepsTheBackupOfAnotherWriter(t *testing.T) {
+	dir := Directory(t.TempDir())
+	if err := Save(t.Context(), contendedStore{dir}, "latest", nil, func(io.Writer) error { return nil }); !errors.Is(err, ErrMismatch) {
+		t.Errorf("Save() = %v, want %v", err, ErrMismatch)
+	}
+	if got, err := os.ReadFile(dir.Path("latest")); string(got) != "another backup" {
+		t.Errorf("after Save(), the file has %q, %v; want the other writer's backup", got, err)
+	}
+}

@@ -88,16 +88,30 @@ func (m *member) openBackups() error {
 	return nil
 }
 
-// checkBackupSpace returns an error if the backup directory cannot hold a backup of s in addition to the reserve.
+// checkBackupSpace returns an error if the backup directory cannot hold a backup of s in addition to the reserve. It
+// encodes s to learn the size, which no estimate could bound: a backup also has the history, the outcomes and the sessions.
 func (c Config) checkBackupSpace(s *znode.State) error {
+	recipients, _ := backup.ParseRecipients(c.BackupRecipients) // checkBackups has validated them.
+	var size byteCounter
+	if err := recipients.Encrypt(&size, s.Encode); err != nil {
+		return err
+	}
 	free, err := guard.FreeBytes(c.BackupDir)
 	if err != nil {
 		return err
 	}
-	if needed := uint64(s.Tree.Bytes()) + c.DiskReserve; free < needed {
+	if needed := uint64(size) + c.DiskReserve; free < needed {
 		return fmt.Errorf("not enough disk space: %d bytes are free, but the backup and HOLT_DISK_RESERVE need about %d", free, needed)
 	}
 	return nil
+}
+
+// byteCounter is a writer that only counts.
+type byteCounter uint64
+
+func (n *byteCounter) Write(b []byte) (int, error) {
+	*n += byteCounter(len(b))
+	return len(b), nil
 }
 
 func (m *member) uploadsBackup() bool { return m.backups != nil && m.backups.Uploading() }

@@ -1,7 +1,10 @@
 package member
 
 import (
+	"bytes"
+	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +19,25 @@ func TestCheckBackupSpaceFailsIfTheReserveExceedsTheFreeSpace(t *testing.T) {
 	}
 	if err := (Config{BackupDir: t.TempDir(), DiskReserve: math.MaxUint64 / 2}).checkBackupSpace(state); err == nil {
 		t.Error("checkBackupSpace() = nil with a reserve larger than the disk, want an error")
+	}
+}
+
+// The history makes this backup ten times as large as the data of its znodes.
+func TestCheckBackupSpaceNeedsTheSizeOfTheWholeBackup(t *testing.T) {
+	m := znode.NewMachine()
+	m.SetRules(znode.NewestRules)
+	m.SetSettings(znode.Settings{HistoryBytes: 16 << 20})
+	for i := range 10 {
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/a"), strings.Repeat(strconv.Itoa(i), 100_000))}})
+	}
+	var encoded bytes.Buffer
+	if err := m.State().Encode(&encoded); err != nil || encoded.Len() < 1_000_000 {
+		t.Fatalf("Encode() = %v after %d bytes, want at least 1,000,000", err, encoded.Len())
+	}
+	const reserve = math.MaxUint64 / 2
+	err := Config{BackupDir: t.TempDir(), DiskReserve: reserve}.checkBackupSpace(m.State())
+	if want := fmt.Sprint("need about ", reserve+uint64(encoded.Len())); err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("checkBackupSpace() = %v, want an error that ends with %q", err, want)
 	}
 }
 

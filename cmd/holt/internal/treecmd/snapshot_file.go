@@ -137,6 +137,10 @@ func backupDestination(ctx context.Context, con *cli.Console, name string, recip
 	return func(write func(io.Writer) error) error {
 		shown := con.Progress("snapshot save", false)
 		defer shown.End()
-		return backup.Save(ctx, store, object, recipients, func(w io.Writer) error { return write(io.MultiWriter(w, shown)) })
+		err := backup.Save(ctx, store, object, recipients, func(w io.Writer) error { return write(io.MultiWriter(w, shown)) })
+		if errors.Is(err, backup.ErrMismatch) {
+			return fmt.Errorf("%w; it was kept, because another command may have saved to that name; check it with 'holt snapshot verify'", err)
+		}
+		return err
 	}, nil
 }
