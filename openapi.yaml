@@ -5739,7 +5739,7 @@ components:
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
-        "null": {type: boolean, description: "Marks empty data as null for ZooKeeper clients. Only an import with `preserve` uses it."}
+        "null": {type: boolean, description: "Marks empty data as null for ZooKeeper clients. An export with `include=data` has it only for such data. Only an import with `preserve` uses it."}
         source_zxid: {type: integer, format: int64, minimum: 0, description: "A zxid that the cluster must exceed. Only an import with `preserve` uses it."}
     Found:
       description: A znode that matches the search. `offset` and `excerpt` are present if the match is in the data.

@@ -358,6 +358,11 @@ func TestOnlyTheSuperuserMayImportVersionsAndTimes(t *testing.T) {
 		t.Errorf("after the import, the stat of /a is %+v, want %+v", got, want)
 	}
 	s.do("GET /v1/znodes/a").is(200).wantBody("")
+	for path, wantNull := range map[string]bool{"/a": true, "/plain": false} {
+		if exported := s.do("GET /v1/tree" + path + "?include=data").is(200).body; strings.Contains(exported, `"null":true`) != wantNull {
+			t.Errorf("the export of %s is %s, want null data: %t", path, exported, wantNull)
+		}
+	}
 	s.do(put("/a?preserve=true"+basic("root"), line)).wantImportCounts("0 0 1 0 0 1")
 	s.do("PUT /v1/znodes/a\nIf-Match: \"7.9002\"\n\nx").is(200).has("ETag", `"8.9002"`)
 }

@@ -115,5 +115,8 @@ func AppendTreeLine(b []byte, n *znode.Znode, with Include) []byte {
 	if with.ACL {
 		b = AppendACL(append(b, ','), n.ACL(), with.Masked)
 	}
+	if with.Data && n.Null() {
+		b = append(b, `,"null":true`...)
+	}
 	return append(b, '}', '\n')
 }

@@ -18,8 +18,8 @@ type TreeLine struct {
 
 	ACL *[]ACLEntry `json:"acl,omitempty"`
 
-	// Null marks the data as null in ZooKeeper's sense. SourceZxid is a zxid that the cluster must exceed. An export
-	// contains neither, and an import ignores both unless it has preserve=true.
+	// Null marks the data as null in ZooKeeper's sense. SourceZxid is a zxid that the cluster must exceed, and is not
+	// exported. An import ignores both unless it has preserve=true.
 	Null       bool   `json:"null,omitempty"`
 	SourceZxid uint64 `json:"source_zxid,omitempty"`
 }

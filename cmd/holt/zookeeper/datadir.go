@@ -33,10 +33,7 @@ type file struct {
 // readDataDir reads the newest intact snapshot in a data directory and replays the later transactions. logDir is "" if
 // the logs are in the same directory.
 func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, error) {
-	own := logDir == ""
-	if own {
-		logDir = dir
-	}
+	logDir = cmp.Or(logDir, dir)
 	snapshots, err := listFiles(dir, snapshotName())
 	if err != nil {
 		return nil, err
@@ -45,9 +42,9 @@ func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, 
 	if err != nil {
 		return nil, err
 	}
-	if own && len(logs) == 0 && len(snapshots) > 0 {
-		return nil, fmt.Errorf("%s has no transaction logs, so its tree would be out of date: give the log directory with --log-dir "+
-			"(dataLogDir in zoo.cfg), or, if there are no logs, import the snapshot alone: %s", dir, snapshots[len(snapshots)-1].path)
+	if len(logs) == 0 && len(snapshots) > 0 {
+		return nil, fmt.Errorf("%s has no transaction logs, so the tree would be out of date: give the log directory with --log-dir "+
+			"(dataLogDir in zoo.cfg), or, if there are no logs, import the snapshot alone: %s", logDir, snapshots[len(snapshots)-1].path)
 	}
 	t, err := newestSnapshot(ctx, dir, snapshots, notes)
 	if err != nil {
@@ -58,9 +55,6 @@ func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, 
 		if s.zxid > from {
 			t.laterSnapshots = append(t.laterSnapshots, s.zxid)
 		}
-	}
-	if len(logs) == 0 {
-		notes.add("there are no transaction logs in %s, so only the snapshot was read", logDir)
 	}
 	// Start with the last log that begins at or before the snapshot, because it may contain later transactions.
 	first := 0

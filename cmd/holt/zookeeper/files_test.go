@@ -288,6 +288,10 @@ func TestLogsMayBeInASeparateDirectoryLinkedOrCompressed(t *testing.T) {
 	if _, err := tryReadAll(t, data, Options{}); err == nil || !strings.Contains(err.Error(), "--log-dir") {
 		t.Errorf("without the logs: %v, want advice to use --log-dir", err)
 	}
+	empty := t.TempDir()
+	if _, err := tryReadAll(t, data, Options{LogDir: empty}); err == nil || !strings.Contains(err.Error(), empty+" has no transaction logs") {
+		t.Errorf("with a log directory that has no logs: %v, want an error that names it", err)
+	}
 	if m := readAll(t, data, Options{LogDir: logs}); len(m.order) != 2 {
 		t.Errorf("with the logs: %q, want 2 znodes", m.order)
 	}

@@ -95,7 +95,7 @@ func (cmd *Export) readPasswords() (zookeeper.Passwords, error) {
 }
 
 // wholeState returns the state in --from-snapshot, or else the cluster's with every acknowledged write. It uses a backup,
-// because the lines of an export lack null data, policies and quotas.
+// because the lines of an export lack policies and quotas.
 func (cmd *Export) wholeState(ctx context.Context, con *cli.Console) (*znode.State, error) {
 	if cmd.FromSnapshot != "" {
 		s, _, err := (&backupFile{cmd.identityFlags, cmd.FromSnapshot}).read(ctx, con)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 
 	"holt/cmd/holt/zookeeper/jute"
@@ -103,10 +104,14 @@ func (x *executor) rejectAnonymous(r *request, err error) error {
 // recordFailure records a denial or a failed login.
 func (x *executor) recordFailure(r *request, err error) {
 	x.refused = x.refused || service.ErrorOf(err).Code == service.AuthFailed
+	var reason any = err
 	if r.opcode == opAuth || r.opcode == opSASL {
 		x.c.server.stats.failedLogins.Add(1)
+		if failed, ok := errors.AsType[*login.Error](err); ok && failed.User == "" {
+			reason = service.ErrorOf(err).Code // The error may repeat an unknown name, which could be a misplaced password.
+		}
 	}
-	x.c.server.log.Debug("denied a ZooKeeper request", "remote", x.c.remote.String(), "request", r.opcode.String(), "error", err)
+	x.c.server.log.Debug("denied a ZooKeeper request", "remote", x.c.remote.String(), "request", r.opcode.String(), "error", reason)
 	x.service.AuditFailure(&x.c.caller, service.Request{Name: r.opcode.String(), Writes: r.opcode.writes()}, err)
 }
 
