@@ -197,7 +197,7 @@ func testDefaultRelease(n *namespace) {
 	n.awaitPods("holt-observer", 1)
 	pods = n.wantRestarts("scaling up", pods, 5, false)
 	n.helm("rollback", "holt")
-	n.wantHooks("holt-rollback")
+	n.wantHooks("holt-resize")
 	pods = n.wantRestarts("a rollback to three voters", pods, 3, false)
 	n.helm(upgrade("settings.HOLT_LOG_LEVEL=debug")...)
 	pods = n.wantRestarts("a setting", pods, 3, true)
@@ -211,6 +211,9 @@ func testDefaultRelease(n *namespace) {
 	n.helm("uninstall", "holt", "--wait")
 	n.get("persistentvolumeclaims/data-holt-4")
 	n.wantRefusal("retained volumes belong to a cluster with holt=3", "install", "holt", chartDir, imageValue, "--set=replicas=5")
+	n.kube.Must("PATCH", n.path("persistentvolumeclaims/data-holt-0"), `{"metadata":{"finalizers":null}}`)
+	n.kube.Must("DELETE", n.path("persistentvolumeclaims/data-holt-0"), "")
+	n.wantRefusal("retained volumes belong to a cluster with holt=3", "install", "holt", chartDir, imageValue, "--set=replicas=1")
 	n.helm("install", "holt", chartDir, imageValue)
 	n.awaitPods("holt", 3)
 	if !maps.Equal(n.get("secrets/holt-auth").data(), secret) {

@@ -34,7 +34,7 @@ func TestDefaultValues(t *testing.T) {
 		ids = append(ids, o.id())
 	}
 	slices.Sort(ids)
-	want := "ConfigMap/holt-replicas Job/holt-resize Job/holt-rollback Pod/holt-doctor PodDisruptionBudget/holt Secret/holt-auth " +
+	want := "ConfigMap/holt-replicas Job/holt-resize Pod/holt-doctor PodDisruptionBudget/holt Secret/holt-auth " +
 		"Service/holt Service/holt-headless ServiceAccount/holt StatefulSet/holt"
 	if got := strings.Join(ids, " "); got != want {
 		t.Errorf("objects = %s, want %s", got, want)
@@ -213,7 +213,7 @@ func TestSelectorsMatchOnlyTheirOwnPods(t *testing.T) {
 	const (
 		voters  = "StatefulSet/holt"
 		members = voters + " StatefulSet/holt-observer"
-		release = "Job/holt-access Job/holt-resize Job/holt-rollback Pod/holt-doctor " + members
+		release = "Job/holt-access Job/holt-resize Pod/holt-doctor " + members
 	)
 	set, policy := all.get(t, voters), all.get(t, "NetworkPolicy/holt").at("spec")
 	for _, c := range []struct {

@@ -27,9 +27,11 @@ type controlPlane struct {
 	kube *kubetest.Server
 	// unschedulable is the name of a pod that stays pending.
 	unschedulable string
-	running       map[string]*pod   // by UID
-	reported      map[string]string // the last reported state, by UID
-	lastHook      *pod
+	// slowImage is an image whose pods stay pending.
+	slowImage string
+	running   map[string]*pod   // by UID
+	reported  map[string]string // the last reported state, by UID
+	lastHook  *pod
 }
 
 func newControlPlane(c *cluster) *controlPlane {
@@ -74,7 +76,7 @@ func (c *controlPlane) sync() {
 	for _, o := range pods {
 		if p := c.running[o.Metadata.UID]; p != nil {
 			c.report(o.Metadata.UID, p)
-		} else if o.Metadata.Name != c.unschedulable {
+		} else if o.Metadata.Name != c.unschedulable && o.Spec.Containers[0].Image != c.slowImage {
 			c.start(o)
 		}
 	}

@@ -77,3 +77,21 @@ func (c *controlPlane) failToScaleDown() {
 		c.t.Errorf("after the scale-down, the release has %d StatefulSets, want 1", len(sets))
 	}
 }
+
+// A scale-down times out, because the image of its hook is slow to arrive, and is rolled back. The image then arrives.
+func TestTheHookOfAnAbandonedUpgradeRemovesNoMember(t *testing.T) {
+	tier.Long(t)
+	onNode(t, func(node *cluster) {
+		c := newControlPlane(node)
+		c.helmUpgrade("replicas=3", "")
+		c.awaitRollout(3)
+		c.slowImage = "holt:slow"
+		c.helm("pre-upgrade hooks failed", "upgrade", "holt", ".", "--set=image.repository=holt,image.tag=slow,replicas=1", "--timeout=5s")
+		c.helm("", "rollback", "holt", "1")
+		c.slowImage, c.lastHook = "", nil
+		c.await("no hook is left to run", func() bool {
+			return len(c.list("Pod", corePath+"pods")) == 3 || c.lastHook != nil && c.lastHook.hasExited()
+		})
+		c.wantMembers(three, "")
+	})
+}

@@ -47,7 +47,14 @@
 {{- end }}
 
 {{- $name := include "holt.fullname" . }}
-{{- if and .Release.IsInstall (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name)) }}
+{{- $maxVoters := 9 }}
+{{- $retained := false }}
+{{- range $i := until (.Release.IsInstall | ternary $maxVoters 0) }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $i) }}
+{{- $retained = true }}
+{{- end }}
+{{- end }}
+{{- if $retained }}
 {{- $previous := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-replicas" $name) | dig "data" "replicas" "" | trim }}
 {{- if and $previous (ne $previous (include "holt.sizes" .)) }}
 {{- fail (printf "the retained volumes belong to a cluster with %s; install with these replicas and observers, and then change them with helm upgrade; if that cluster never started, or to discard its data, delete all its volume claims first" ($previous | replace "\n" " and ")) }}

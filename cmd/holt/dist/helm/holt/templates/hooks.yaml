@@ -1,7 +1,7 @@
 {{- /*
-The hooks compare their revision of the pod template with that in the ConfigMap, to learn whether the pods will restart. A
+The hook compares its revision of the pod template with that in the ConfigMap, to learn whether the pods will restart. A
 failed upgrade may have updated the ConfigMap but not the StatefulSet, so the revision is "unknown", which counts as a
-restart, unless the installed StatefulSet confirms it. A rollback is not rendered again and cannot look that up.
+restart, unless the installed StatefulSet confirms it.
 */}}
 {{- $revision := include "holt.revision" . }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holt.fullname" .) }}
@@ -9,16 +9,18 @@ restart, unless the installed StatefulSet confirms it. A rollback is not rendere
 {{- $revision = "unknown" }}
 {{- end }}
 {{- end }}
-{{- range list (dict "suffix" "-resize" "event" "pre-upgrade" "revision" $revision) (dict "suffix" "-rollback" "event" "pre-rollback" "revision" "unknown") }}
 ---
 # A pod cannot tell a scale-down from a restart, so this hook changes the membership before the StatefulSets change. It
 # also refuses a rolling update that would lose the quorum.
+#
+# Helm leaves a hook that has timed out in place, and its pod may start later. Upgrades and rollbacks share this Job, so
+# that each of them first deletes that of the previous one.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "holt.metadata" (list $ .suffix) | nindent 2 }}
+  {{- include "holt.metadata" (list . "-resize") | nindent 2 }}
   annotations:
-    helm.sh/hook: {{ .event }}
+    helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 0
@@ -26,9 +28,8 @@ spec:
   activeDeadlineSeconds: 280
   template:
     {{- $args := concat (list "cluster" "resize") (include "holt.sizes" $ | splitList "\n") (list "--from=/etc/holt/replicas/replicas") }}
-    {{- $args = concat $args (list (print "--revision=" .revision) "--revision-from=/etc/holt/replicas/revision") }}
+    {{- $args = concat $args (list (print "--revision=" $revision) "--revision-from=/etc/holt/replicas/revision") }}
     {{- include "holt.hookPod" (dict "root" $ "args" $args "configMap" "replicas" "early" true) | nindent 4 }}
-{{- end }}
 {{- if .Values.access.file }}
 ---
 apiVersion: batch/v1
