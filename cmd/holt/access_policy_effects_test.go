@@ -2,9 +2,13 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 )
+
+// notes matches the lines that point out a possible typing mistake.
+var notes = regexp.MustCompile(`(?m)^note: .*\n`)
 
 // policy set and policy rm warn if an identity gains a permission, or keeps a removed one through another entry or
 // policy. At most 20 nested policies are listed. Narrowing access, or granting it on an unused path, prints no warning.
@@ -80,7 +84,7 @@ func TestPolicyChangesWarnAboutTheirEffects(t *testing.T) {
 			for _, warning := range tt.warnings {
 				want.WriteString("warning: " + warning + "\n")
 			}
-			if stderr != want.String() {
+			if stderr = notes.ReplaceAllString(stderr, ""); stderr != want.String() {
 				t.Errorf("holt %s printed\n%swant\n%s", tt.command, stderr, want.String())
 			}
 		})
@@ -100,5 +104,28 @@ func TestRemovingAPolicyWarnsIfTheOneAboveIsUnreadable(t *testing.T) {
 	const want = "warning: /teams now falls under a policy above it, which may grant more access and could not be read"
 	if exit, _, stderr := holt(t.Context(), "", "policy", "rm", "/teams"); exit != 0 || !strings.HasPrefix(stderr, want) {
 		t.Errorf("holt policy rm exited with status %d and printed %q, want 0 and %q", exit, stderr, want)
+	}
+}
+
+// A policy may precede its znodes and accounts, so a mistyped path or group gets only a note. A correct policy gets none.
+func TestAPolicyThatMayBeMistypedGetsANote(t *testing.T) {
+	_, file := accountServer(t)
+	t.Setenv("HOLT_USER", "root")
+	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
+	mustExit(t, 0, "", "create", "/pay/secrets", "--parents")
+	mustExit(t, 0, "", "user", "add", "ann", "--group", "ops", "--no-password")
+	for _, tt := range []struct{ command, input, want string }{
+		{"policy set /pay/secrets group:ops:r group:superusers:r group:k8s:pay:r", "", ""},
+		{"policy set /pay/secerts group:ops:r", "", "there is no znode at /pay/secerts"},
+		{"policy set /pay group:osp:r", "", "no account is in the group osp"},
+		{"access apply -", "users: {bob: {groups: [pay]}}\npolicies: {/pay: ['group:pay:r', 'group:ops:r']}", ""},
+		{"access apply -", "policies: {/pya: ['group:pay:r']}", "there is no znode at /pya"},
+		{"access apply - --prune", "policies: {/pay: ['group:pay:rw']}", "no account is in the group pay"},
+	} {
+		_, stderr := mustExit(t, 0, tt.input, strings.Fields(tt.command)...)
+		got := notes.FindAllString(stderr, -1)
+		if len(got) != min(len(tt.want), 1) || !strings.Contains(strings.Join(got, ""), tt.want) {
+			t.Errorf("holt %s with the input %q printed the notes %q, want %q", tt.command, tt.input, got, tt.want)
+		}
 	}
 }

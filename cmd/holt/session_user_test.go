@@ -34,3 +34,32 @@ func TestSessionsAreListedAndKilledByUser(t *testing.T) {
 	run("session kill --of pay"+root, 0, "sessions killed: 1")
 	run("session ls --of pay", 0, "^$")
 }
+
+// A service whose groups were revoked can no longer work, but still renews its session and holds its locks.
+func TestLosingAGroupWarnsAboutTheUsersSessions(t *testing.T) {
+	_, file := accountServer(t)
+	password := file("secret")
+	t.Setenv("HOLT_USER", "root")
+	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
+	for _, user := range []string{"busy", "idle"} {
+		mustExit(t, 0, "", "user", "add", user, "--group", "a", "--group", "b", "--new-password-file", password)
+	}
+	mustExit(t, 0, "", "session", "open", "--user", "busy", "--password-file", password)
+	for _, tt := range []struct {
+		command, input string
+		warns          bool
+	}{
+		{"user groups idle --none", "", false},
+		{"user groups busy a b c", "", false},
+		{"user groups busy a b", "", true},
+		{"access apply -", "users: {busy: {groups: [a]}}", true},
+		{"user add busy --group d --no-password", "", true},
+	} {
+		if _, stderr := mustExit(t, 0, tt.input, strings.Fields(tt.command)...); strings.Contains(stderr, "holt session kill --of") != tt.warns {
+			t.Errorf("holt %s printed %q, want a warning about sessions: %t", tt.command, stderr, tt.warns)
+		}
+	}
+	if _, stderr := mustExit(t, 0, "", "user", "add", "idle", "--no-password"); !strings.Contains(stderr, "already has a password") {
+		t.Errorf("user add --no-password for an account with a password printed %q, want a warning that it stays", stderr)
+	}
+}

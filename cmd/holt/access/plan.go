@@ -31,8 +31,21 @@ type Plan struct {
 	Steps []Step
 	// Unlisted holds the steps that Options.Prune would have added.
 	Unlisted []Step
+	// Demoted holds the names of the users who lose a group.
+	Demoted []string
 
 	before, after map[string]Policy
+	users         map[string]User // after all steps
+}
+
+// HasAccount reports whether an account is in a group after all steps.
+func (p *Plan) HasAccount(group string) bool {
+	for _, u := range p.users {
+		if slices.Contains(u.Groups, group) {
+			return true
+		}
+	}
+	return false
 }
 
 // PoliciesAt returns the policies in effect at a path before and after all steps. Either is nil if there is none.
@@ -53,10 +66,12 @@ func NewPlan(file, cluster *Rules, o Options) (*Plan, error) {
 	if n := len(file.Quotas) + len(unlisted(file.Quotas, cluster.Quotas)); n > znode.MaxQuotas && !o.Prune {
 		return nil, fmt.Errorf("the cluster would have %d quotas; the limit is %d", n, znode.MaxQuotas)
 	}
-	p := &Plan{before: cluster.Policies, after: policies}
+	p := &Plan{before: cluster.Policies, after: policies, users: file.Users}
 	if !o.Prune {
 		p.after = maps.Clone(cluster.Policies)
 		maps.Copy(p.after, policies)
+		p.users = maps.Clone(cluster.Users)
+		maps.Copy(p.users, file.Users)
 	}
 	prune := func(steps []Step) {
 		if o.Prune {
@@ -68,6 +83,9 @@ func NewPlan(file, cluster *Rules, o Options) (*Plan, error) {
 	lost, gained := groupSteps(file, cluster)
 	prune(stepsFor(unlisted(file.Users, cluster.Users), cluster.removeUser))
 	p.Steps = append(p.Steps, lost...)
+	for _, step := range lost {
+		p.Demoted = append(p.Demoted, step.Name)
+	}
 	for _, path := range slices.Backward(sortedKeys(policies)) {
 		if step, changes := cluster.setPolicy(path, policies[path]); changes {
 			p.Steps = append(p.Steps, step)

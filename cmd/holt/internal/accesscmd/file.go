@@ -187,8 +187,12 @@ func warnAboutPlan(ctx context.Context, c *client.Client, w io.Writer, plan *acc
 			survey.warnAboutRemoval(w)
 			continue
 		}
-		survey.hasZnodes = mayExist(ctx, c, cluster, step.Name, client.Local)
+		survey.lookForZnodes(ctx, c, cluster, client.Local)
 		survey.warnAboutSet(w, after)
+		noteEmptyGroups(w, after, plan.HasAccount)
+	}
+	for _, user := range plan.Demoted {
+		warnAboutSessions(ctx, c, w, user)
 	}
 	warnAboutFileUsers(ctx, c, w, added...)
 	named := plan.Unlisted[:min(len(plan.Unlisted), maxUnlistedWarnings)]

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -51,10 +52,17 @@ func (cmd *policySetCmd) Run(ctx context.Context, con *cli.Console, c *client.Cl
 		return err
 	}
 	survey.warnAboutSet(con.Err, policy)
+	noteEmptyGroups(con.Err, policy, func(group string) bool { return mayHaveAccount(ctx, c, group) })
 	if !strings.Contains(policy.May, "a") && !cmd.JSON {
 		fmt.Fprintln(con.Err, "warning: this policy does not grant you the admin permission, so you cannot change or remove it")
 	}
 	return printPolicies(&cmd.ClientFlags, con.Out, policy, *policy)
+}
+
+// mayHaveAccount reports whether an account is in a group. It returns true if the caller may not list the accounts.
+func mayHaveAccount(ctx context.Context, c *client.Client, group string) bool {
+	users, err := c.Users(ctx)
+	return err != nil || slices.ContainsFunc(users, func(u wire.User) bool { return slices.Contains(u.Groups, group) })
 }
 
 type policyGetCmd struct {

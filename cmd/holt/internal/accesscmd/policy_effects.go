@@ -54,11 +54,12 @@ func (g grants) identities() []string { return slices.Sorted(maps.Keys(g)) }
 // policySurvey describes a path just before its policy is changed. It is taken first, because the change may cost the
 // caller the permission to look.
 type policySurvey struct {
-	path      string
-	before    *wire.Policy // the policy in effect, or nil
-	nested    wire.Policies
-	hasZnodes bool
-	err       error // why the survey is incomplete
+	path       string
+	before     *wire.Policy // the policy in effect, or nil
+	nested     wire.Policies
+	hasZnodes  bool
+	awaitsData bool  // whether the znodes are still to be restored or imported
+	err        error // why the survey is incomplete
 
 	inherited    *wire.Policy // the policy above the path, or nil
 	inheritedErr error
@@ -84,18 +85,28 @@ func surveyPolicy(ctx context.Context, c *client.Client, at string) *policySurve
 	}
 	cluster, err := c.Cluster(ctx)
 	s.exposesHistory = err == nil && cluster.ClusterVersion < closedHistoryVersion
-	s.hasZnodes = mayExist(ctx, c, cluster, at, client.Linearizable)
+	s.lookForZnodes(ctx, c, cluster, client.Linearizable)
 	return s
 }
 
-// mayExist reports whether there may be a znode at the path. A cluster that awaits data has none, and would refuse the read
+// lookForZnodes records whether there may be a znode at the path. A cluster that awaits data has none, and would refuse the read
 // until it timed out. cluster is nil if it is unknown.
-func mayExist(ctx context.Context, c *client.Client, cluster *wire.Cluster, at string, consistency client.Consistency) bool {
-	if cluster != nil && cluster.AwaitingData {
-		return false
+func (s *policySurvey) lookForZnodes(ctx context.Context, c *client.Client, cluster *wire.Cluster, consistency client.Consistency) {
+	if s.awaitsData = cluster != nil && cluster.AwaitingData; s.awaitsData {
+		return
 	}
-	_, err := c.Stat(ctx, at, consistency)
-	return !errors.Is(err, client.NoNode)
+	_, err := c.Stat(ctx, s.path, consistency)
+	s.hasZnodes = !errors.Is(err, client.NoNode)
+}
+
+// noteEmptyGroups names the groups of a policy that no account is in, since they may be mistyped. A group whose name has a prefix
+// comes from JWTs instead.
+func noteEmptyGroups(w io.Writer, policy *wire.Policy, hasAccount func(group string) bool) {
+	for _, id := range grantsOf(policy).identities() {
+		if group, ok := strings.CutPrefix(id, "group:"); ok && !strings.Contains(group, ":") && !hasAccount(group) {
+			noteLine(w, "no account is in the group %s yet, which the policy of %s names", group, policy.Path)
+		}
+	}
 }
 
 // policyInEffect returns the policy that covers a path, or nil if there is none.
@@ -116,6 +127,9 @@ func (s *policySurvey) warnAboutSet(w io.Writer, policy *wire.Policy) {
 	replaces := s.before != nil && s.before.Path == s.path
 	if s.hasZnodes || replaces || after[anyone] != 0 || s.exposesHistory { // Giving a team an unused path exposes nothing.
 		s.warnAboutGains(w, before, after)
+	}
+	if !s.hasZnodes && !s.awaitsData {
+		noteLine(w, "there is no znode at %s yet; if the path is mistyped, the policy does not cover the intended one", s.path)
 	}
 	for _, id := range before.identities() {
 		if kept := before[id] &^ after[id] & after[anyone]; kept != 0 && before[anyone]&kept != kept {
@@ -202,6 +216,10 @@ func (s *policySurvey) warnAboutNested(w io.Writer, before, after grants) {
 // warnLine prints a warning that stays on one line, whatever the paths and names in it contain.
 func warnLine(w io.Writer, format string, args ...any) {
 	fmt.Fprintln(w, "warning: "+cli.OneLine(fmt.Sprintf(format, args...)))
+}
+
+func noteLine(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, "note: "+cli.OneLine(fmt.Sprintf(format, args...)))
 }
 
 // describePermissions returns a phrase such as "the read permission" or "the read and write permissions".

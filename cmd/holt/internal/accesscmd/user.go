@@ -92,12 +92,24 @@ func updateAccount(ctx context.Context, f *cli.ClientFlags, con *cli.Console, na
 	if err != nil {
 		return err
 	}
+	var former []string
+	if update.Groups != nil {
+		if before, err := c.User(ctx, name); err == nil { // The change itself reports any error.
+			former = before.Groups
+		}
+	}
 	user, err := c.SetUser(ctx, name, update, when)
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(former, func(group string) bool { return !slices.Contains(user.Groups, group) }) {
+		warnAboutSessions(ctx, c, con.Err, name)
+	}
 	if !user.HasPassword {
 		warnAboutFileUsers(ctx, c, con.Err, name)
+	}
+	if user.HasPassword && update.Password == nil && when == client.Any() {
+		warnLine(con.Err, "the account %s already has a password, which keeps working; replace it with 'holt user passwd'", cli.Printable(name))
 	}
 	return con.Report(user, format+" (groups: %s)\n", cli.Printable(name), cmp.Or(groupList(user), "none"))
 }
@@ -145,6 +157,18 @@ func (cmd *userAddCmd) Run(ctx context.Context, parsed *kong.Context, con *cli.C
 		update.Password = &password
 	}
 	return updateAccount(ctx, &cmd.ClientFlags, con, cmd.Name, update, client.Any(), "saved user %s")
+}
+
+// warnAboutSessions warns if a user who loses a group has sessions. Renewing a session needs no permission, so it can remain the
+// leader of a service although it can no longer do any work.
+func warnAboutSessions(ctx context.Context, c *client.Client, w io.Writer, user string) {
+	for _, err := range c.SessionsOf(ctx, user) {
+		if err == nil {
+			warnLine(w, "%s loses a group but keeps its sessions, with their locks and registrations; to end them, run 'holt session kill --of %[1]s'",
+				cli.Printable(user))
+		}
+		return
+	}
 }
 
 // warnAboutFileUsers warns about each of the accounts that overrides an entry in the responding member's users file.
