@@ -213,13 +213,21 @@ func (s *polledService) measureFollower(b *testing.B, pollers int, route, parent
 
 func (s *polledService) peakMegabytes() (sum float64) {
 	for _, m := range s.Members {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.Pid))
+		peak, err := peakMemory(m)
 		s.require(err)
-		var kibibytes float64
-		_, peak, _ := strings.Cut(string(status), "VmHWM:")
-		_, err = fmt.Sscan(peak, &kibibytes)
-		s.require(err)
-		sum += kibibytes * 1024 / 1e6
+		sum += float64(peak) / 1e6
 	}
 	return sum
+}
+
+// peakMemory returns the most bytes that a member's process has had in memory.
+func peakMemory(m *harness.Member) (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.Pid))
+	if err != nil {
+		return 0, err
+	}
+	var kibibytes int64
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	_, err = fmt.Sscan(peak, &kibibytes)
+	return kibibytes << 10, err
 }
