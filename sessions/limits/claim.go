@@ -30,7 +30,9 @@ func (t *Table) Open(c *Claim, id ClientID, now time.Time) {
 	cl := t.lookup(id, now)
 	cl.refs++
 	cl.requests.total.Add(1)
+	c.countParked(-c.held[Bytes])
 	old := c.client.Swap(cl)
+	c.countParked(c.held[Bytes])
 	if old == nil {
 		c.table = t
 		return
@@ -59,6 +61,9 @@ func (c *Claim) Close() {
 	cl := c.client.Swap(nil)
 	if cl == nil {
 		return
+	}
+	if c.parks > 0 {
+		cl.parkedBytes -= c.held[Bytes]
 	}
 	for ; c.pools != 0; c.pools &= c.pools - 1 {
 		p := Pool(bits.TrailingZeros32(c.pools))

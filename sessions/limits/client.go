@@ -57,6 +57,8 @@ type client struct {
 	settled time.Time // when the meters' rates were last updated
 	active  time.Time // when a claim was last opened, to within a second
 	warned  time.Time // when the client was last reported as throttled
+
+	parkedBytes int64 // the part of held[Bytes] that is parked; guarded by Table.mu
 }
 
 // meter counts events and keeps a moving average of their rate.

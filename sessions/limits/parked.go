@@ -49,7 +49,19 @@ func (c *Claim) park(delta int) {
 func (c *Claim) countParked(n int64) {
 	if c.parks > 0 {
 		c.table.parked.bytes += n
+		if cl := c.client.Load(); cl != nil {
+			cl.parkedBytes += n
+		}
 	}
+}
+
+// weight returns the units of p that decide the client's place in a queue. Parked bytes do not count, because the client cannot
+// release them before it has been served. table.mu must be held.
+func (c *client) weight(p Pool) int64 {
+	if p == Bytes {
+		return c.held[p] - c.parkedBytes
+	}
+	return c.held[p]
 }
 
 // dispatchResponses is dispatch for Bytes, for as long as responses wait. Requests and responses keep their order, so that
@@ -74,7 +86,7 @@ func (t *Table) dispatchResponses() {
 
 // precedes reports whether the next ticket of q is served before that of another queue for Bytes.
 func (q *clientQueue) precedes(other *clientQueue) bool {
-	if held, otherHeld := q.client.held[Bytes], other.client.held[Bytes]; held != otherHeld {
+	if held, otherHeld := q.client.weight(Bytes), other.client.weight(Bytes); held != otherHeld {
 		return held < otherHeld
 	}
 	return q.oldest().since.Before(other.oldest().since)

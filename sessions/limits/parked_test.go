@@ -98,3 +98,41 @@ func TestARequestThatIsAloneMayOutgrowThePool(t *testing.T) {
 		t.Error("TryExtend() = true beside another request in a full pool, want false")
 	}
 }
+
+// Other clients keep the pool full with their responses, and hold nothing while they wait. Only the response that a client waits
+// for can free its parked requests, so they must not put it behind the others.
+func TestParkedRequestsDoNotCostAClientItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, response, others = 1000, 250, 12
+		table := newTable(t, Config{MaxBytes: limit})
+		var work sync.WaitGroup
+		defer work.Wait()
+		for i := range others {
+			var c Claim
+			table.Open(&c, address(i), time.Now())
+			work.Go(func() {
+				defer c.Close()
+				for range 20 {
+					if err := c.BlockParked(t.Context(), Bytes, response); err != nil {
+						t.Error(err)
+					}
+					time.Sleep(time.Second)
+					c.Release(Bytes, response)
+				}
+			})
+		}
+		synctest.Wait()
+
+		var pipelining Claim
+		table.Open(&pipelining, address(others), time.Now())
+		defer pipelining.Close()
+		pipelining.Force(Bytes, 10)
+		began := time.Now()
+		if err := pipelining.BlockParked(t.Context(), Bytes, response); err != nil {
+			t.Error(err)
+		}
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the client with parked requests was served after %v, want it to take turns with the others", took)
+		}
+	})
+}

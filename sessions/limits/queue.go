@@ -216,8 +216,8 @@ func (t *Table) waiting(p Pool) int {
 // lightest returns the queue of the client that is to be served next. There must be a ticket.
 func (q *fairQueue) lightest(p Pool) *clientQueue {
 	best := q.turns.Front().Value.(*clientQueue)
-	for e, seen := q.turns.Front(), 0; e != nil && seen < maxCandidates && best.client.held[p] > 0; e, seen = e.Next(), seen+1 {
-		if other := e.Value.(*clientQueue); other.client.held[p] < best.client.held[p] {
+	for e, seen := q.turns.Front(), 0; e != nil && seen < maxCandidates && best.client.weight(p) > 0; e, seen = e.Next(), seen+1 {
+		if other := e.Value.(*clientQueue); other.client.weight(p) < best.client.weight(p) {
 			best = other
 		}
 	}
