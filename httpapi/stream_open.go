@@ -278,6 +278,9 @@ func (s *stream) untilEnding() (ctx context.Context, stop func()) {
 // event. The stream continues from now, or from a later state if it had to wait for a dump slot.
 func (s *stream) startFrom(now service.View, reason string) error {
 	s.opened = false
+	if s.req.checkLogin() != nil { // A slow client may have taken long to accept the earlier messages of a batch.
+		return errEnding
+	}
 	if s.options.initial {
 		defer s.req.claim.Release(limits.InitialStates, 1)
 		if turn := s.req.claim.Enqueue(limits.InitialStates, 1); turn != nil {

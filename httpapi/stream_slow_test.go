@@ -231,6 +231,30 @@ func TestALargeValueReachesASlowReader(t *testing.T) {
 	}
 }
 
+// The response to a write in a session follows the session's earlier events, however long a slow client needs to read them.
+func TestAResponseWaitsForAStreamThatIsReadSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		id, key, _ := w.openSession(1)
+		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
+		stream := w.rawWatch(events(id) + "?include=data")
+		go readSlowlyUntil(stream, "the end of the test")
+		synctest.Wait()
+		w.do("create /a " + strings.Repeat("x", 400_000))
+		conn := w.sendText("PUT /v1/znodes/b HTTP/1.1\r\nHost: localhost\r\nHolt-Session: " + id + "\r\n\r\n")
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatalf("reading the response to the write failed: %v, want it after the event", err)
+		}
+		defer res.Body.Close()
+		if res.StatusCode != http.StatusCreated {
+			t.Errorf("the write got the status %d, want 201", res.StatusCode)
+		}
+		_ = stream.Close()
+		time.Sleep(time.Minute) // The reader may still be pausing.
+	})
+}
+
 // readSlowlyUntil returns the body of a stream up to the line that contains last, or up to its end.
 func readSlowlyUntil(conn io.Reader, last string) string {
 	res, err := http.ReadResponse(bufio.NewReader(pacedReader{conn}), nil)
@@ -304,5 +328,35 @@ func TestALoginIsCheckedAfterTheWaitForAnInitialState(t *testing.T) {
 		w.do("create /a replaced")
 		release()
 		c.wantStreamEnd()
+	})
+}
+
+// A client decides how long it takes to accept a large message. The state that follows a reset in the same batch may therefore be
+// newer than a revocation.
+func TestALoginIsCheckedBeforeAStateIsSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		secret, hash := login.NewToken()
+		asRoot := func(op znode.Op) {
+			root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+			if res, err := w.Propose(t.Context(), &znode.Txn{Who: root, Ops: []znode.Op{op}}); err != nil || res.Code != znode.OK {
+				t.Fatalf("proposing %v = %v, %v; want success", op.Kind, res, err)
+			}
+		}
+		asRoot((&znode.AccountChange{Action: znode.SetUser, User: "app"}).Op())
+		asRoot((&znode.AccountChange{Action: znode.CreateToken, User: "app", Token: znode.Token{Hash: hash}}).Op())
+		since := w.do("create /a", "create /a/hidden")
+		asRoot(znode.SetACLOp(znode.MustPath("/a/hidden"), readableBy("ann")))
+		w.do("create /a/large " + strings.Repeat("x", 100_000))
+		asRoot(znode.SetACLOp(znode.MustPath("/a/hidden"), readableBy("app")))
+		conn := w.sendText("GET /v1/watch/a?recursive&initial&include=data&since=" + strconv.FormatUint(uint64(since), 10) +
+			" HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAuthorization: Bearer " + secret + "\r\n\r\n")
+		readUntil(t, conn, "xxx")
+
+		asRoot((&znode.AccountChange{Action: znode.RevokeToken, User: "app", Token: znode.Token{Hash: hash}}).Op())
+		w.do("set /a replaced")
+		if rest, _ := io.ReadAll(conn); strings.Contains(string(rest), "replaced") {
+			t.Error("the stream sent a value that was written after its token was revoked, want it to end first")
+		}
 	})
 }

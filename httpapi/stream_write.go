@@ -56,6 +56,9 @@ func (s *stream) write(b []byte) error {
 
 // writePart writes b under one deadline.
 func (s *stream) writePart(b []byte) error {
+	if s.unflushed+len(b) > flushBytes && s.sub != nil {
+		s.sub.Advanced()
+	}
 	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
 		s.unflushed = 0
 		s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/partRate))

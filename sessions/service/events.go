@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holt/raftfsm/acl"
@@ -66,6 +67,8 @@ type Subscription struct {
 	// skipsEphemerals is set by SkipEphemerals.
 	skipsEphemerals bool
 	hiddenChanges   []znode.Path // see HidChanges
+	// advancedAt is the time of the last call of Advanced, or nil. Other goroutines read it.
+	advancedAt atomic.Pointer[time.Time]
 }
 
 // denial is a path at which a policy or an ACL has hidden an event.
@@ -163,6 +166,14 @@ func (sub *Subscription) Sent(z znode.Zxid) {
 	}
 }
 
+// Advanced records that the client has accepted another part of a long transfer, which extends the waits in AwaitEvents.
+func (sub *Subscription) Advanced() {
+	if sub.filter.Session != 0 {
+		now := time.Now()
+		sub.advancedAt.Store(&now)
+	}
+}
+
 // Close ends the subscription.
 func (sub *Subscription) Close() {
 	sub.service.subscriptions.remove(sub)
@@ -173,9 +184,9 @@ func (sub *Subscription) Close() {
 	}
 }
 
-// AwaitEvents waits, for at most limit, until the subscriptions of the caller's session on this member have sent all
-// events up to z. A protocol calls it before it sends a response that reveals the state at z, so that a client never
-// sees a change before the event that announces it. After an error, the response must not be sent.
+// AwaitEvents waits until the subscriptions of the caller's session on this member have sent all events up to z, and fails
+// after a period of length limit in which none has advanced. A protocol calls it before it sends a response that reveals the
+// state at z, so that a client never sees a change before the event that announces it. After an error, the response must not be sent.
 func (s *Service) AwaitEvents(ctx context.Context, c *Caller, z znode.Zxid, limit time.Duration) error {
 	state, err := s.reader.State()
 	if err != nil || c.Session == nil {
@@ -189,13 +200,19 @@ func (s *Service) AwaitEvents(ctx context.Context, c *Caller, z znode.Zxid, limi
 	} else {
 		return nil // A session that this member does not know has no subscriptions here.
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if err := s.hub.Flushed(ctx, owner, z); err != nil && !errors.Is(err, watch.ErrClosed) {
-		s.log.Warn("response aborted because the events before it could not be sent", "session", owner, "zxid", z, "error", err)
-		return err
+	for {
+		began := time.Now()
+		period, cancel := context.WithTimeout(ctx, limit)
+		err := s.hub.Flushed(period, owner, z)
+		cancel()
+		if err == nil || errors.Is(err, watch.ErrClosed) {
+			return nil
+		}
+		if ctx.Err() != nil || !s.subscriptions.advancedAfter(owner, began) {
+			s.log.Warn("response aborted because the events before it could not be sent", "session", owner, "zxid", z, "error", err)
+			return err
+		}
 	}
-	return nil
 }
 
 // ResumeSession prepares a subscription to the events of a session and returns the session's public name. It renews
@@ -468,4 +485,16 @@ func (set *subscriptionSet) remove(sub *Subscription) {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	delete(set.open, sub)
+}
+
+// advancedAfter reports whether a subscription of the session has advanced after t.
+func (set *subscriptionSet) advancedAfter(session znode.Owner, t time.Time) bool {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	for sub, info := range set.open {
+		if at := sub.advancedAt.Load(); info.Filter.Session == session && at != nil && at.After(t) {
+			return true
+		}
+	}
+	return false
 }
