@@ -21,6 +21,11 @@ const (
 	// partRate is the minimum rate, in bytes per second, at which a client must accept one write, after a grace period of
 	// StreamWriteTimeout.
 	partRate = 1 << 20
+	// A client whose write has taken longer than slowWrite gets the time to read what it accepts next at slowestReader bytes per
+	// second, but at most maxReadingTime. See readerPace.
+	slowWrite      = time.Second
+	slowestReader  = 16 << 10
+	maxReadingTime = 30 * time.Second
 	// waitingBeat is the interval of the comments on a stream that waits for this member's resources. Until a stream has
 	// named a leader, clients leave it after 5 s of silence.
 	waitingBeat = 2 * time.Second
@@ -54,6 +59,7 @@ type stream struct {
 	heartbeatAt    time.Time // when the next bookmark is due
 	timer          *time.Timer
 
+	pace  readerPace
 	batch [streamBatch]*service.Message
 }
 

@@ -231,6 +231,25 @@ func TestALargeValueReachesASlowReader(t *testing.T) {
 	}
 }
 
+// A kernel accepts data for a slow program in growing steps, which can be further apart than the write timeout.
+func TestAReaderThatAcceptsDataInStepsKeepsItsStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		w.do("create /a " + strings.Repeat("x", 1_000_000))
+		conn := w.rawWatch("/v1/watch/a?include=data&since=0")
+		for _, kibibytes := range []int64{128, 256, 384, 64} {
+			if _, err := io.CopyN(io.Discard, conn, kibibytes<<10); err != nil {
+				t.Fatalf("reading a step of %d KiB failed: %v, want the stream to continue", kibibytes, err)
+			}
+			time.Sleep(time.Duration(kibibytes) * time.Second / 16)
+		}
+		time.Sleep(httpapi.DefaultStreamWriteTimeout + 3*time.Second)
+		if n, _ := w.Hub.Streams(); n != 0 {
+			t.Errorf("%d streams remain after the client has stopped reading, want none", n)
+		}
+	})
+}
+
 // The response to a write in a session follows the session's earlier events, however long a slow client needs to read them.
 func TestAResponseWaitsForAStreamThatIsReadSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -54,14 +54,37 @@ func (s *stream) write(b []byte) error {
 	return s.writePart(b)
 }
 
+// readerPace estimates when a slow client can accept more. Its kernel takes hundreds of kilobytes at once, and then nothing until
+// the program has read them. Only a client that has made a write wait and then accepted it gets that time, because any other may
+// have stopped for good.
+type readerPace struct {
+	asked     time.Time // the time of the last call of readyAt
+	busyUntil time.Time
+}
+
+// readyAt returns the time from which the next write's timeout counts. The client has accepted n bytes since the last call, or n is
+// 0 if the stream has paused in between.
+func (p *readerPace) readyAt(now time.Time, n int) time.Time {
+	if n > 0 && now.Sub(p.asked) > slowWrite {
+		p.busyUntil = now
+	}
+	p.asked = now
+	if p.busyUntil.Before(now) {
+		return now
+	}
+	p.busyUntil = now.Add(min(p.busyUntil.Sub(now)+time.Duration(n)*time.Second/slowestReader, maxReadingTime))
+	return p.busyUntil
+}
+
 // writePart writes b under one deadline.
 func (s *stream) writePart(b []byte) error {
 	if s.unflushed+len(b) > flushBytes && s.sub != nil {
 		s.sub.Advanced()
 	}
 	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
+		ready := s.pace.readyAt(time.Now(), s.unflushed)
 		s.unflushed = 0
-		s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/partRate))
+		s.req.setWriteDeadline(ready.Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/partRate))
 	}
 	s.unflushed += len(b)
 	_, err := s.req.ResponseWriter.Write(b)
