@@ -547,6 +547,21 @@ class Losses(AsyncCase):
         with self.assertRaises(holt.LockLost):
             await asyncio.wait_for(detached, PATIENCE)
 
+    async def test_an_old_cancellation_in_a_variable_does_not_spare_a_worker(self):
+        async def worker():
+            async with session.lock(f"{self.path}/item") as lock:
+                _outcome = asyncio.CancelledError()  # gather returns one for a task that was cancelled.
+                lose(lock)
+                await forever()
+
+        session = await self.subject.session()
+        with self.assertRaises(holt.LockLost):
+            async with session.lock(f"{self.path}/leader"):
+                detached = asyncio.create_task(worker())
+                await forever()
+        await asyncio.wait([detached], timeout=PATIENCE)
+        self.assertIsInstance(detached.exception(), holt.LockLost)
+
     async def test_a_body_that_outlives_its_loss_gets_a_warning(self):
         async def body(lock):
             try:
@@ -664,6 +679,7 @@ class Cancellations(AsyncCase):
             generator = stream(start())
             with self.assertLogs("holt") as logs:
                 await asyncio.wait([asyncio.create_task(consume(generator))])
+                await eventually(lambda logs=logs: logs.output)
             self.assertIn("generator", "".join(logs.output))
             await eventually(is_given_up, self.sessions)
             with self.assertRaises(error):
@@ -675,6 +691,40 @@ class Cancellations(AsyncCase):
             lock = await asyncio.create_task(stack.enter_async_context(session.lock(self.path)))
             await lock.transaction().commit()
         self.assertEqual(self.sessions(), [])
+
+    async def test_a_hold_outlasts_a_cancelled_task_while_another_works_under_it(self):
+        async def finish(lock):
+            await asyncio.sleep(0.5)
+            held.set_result(lock.held)
+
+        async def stream():
+            async with self.subject.lock(self.path) as lock:
+                try:
+                    yield
+                finally:
+                    await finish(lock)
+
+        async def drop_generator():
+            async for _ in stream():
+                asyncio.current_task().cancel()
+                await forever()
+
+        async def hand_over():
+            async def own():
+                async with stack:
+                    await finish(lock)
+
+            stack = contextlib.AsyncExitStack()
+            lock = await stack.enter_async_context(self.subject.lock(self.path))
+            asyncio.current_task().cancel()
+            await asyncio.shield(own())
+
+        for enter in (drop_generator, hand_over):
+            with self.subTest(enter=enter.__name__):
+                held = asyncio.Future()
+                await asyncio.wait([asyncio.create_task(enter())])
+                self.assertTrue(await held)
+                await eventually(lambda: not self.sessions(), self.sessions)
 
     async def test_close_covers_a_session_that_is_being_opened(self):
         url, held, opened = self.gate(lambda method, target: target.startswith("/v1/sessions?"))

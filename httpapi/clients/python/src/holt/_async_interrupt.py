@@ -13,6 +13,8 @@ from ._async_tasks import (
     is_being_cancelled,
     is_cleaning_up_in_greenlet,
     is_stopping,
+    running_generators,
+    task_inside,
     warn_of_missing_attributes,
 )
 from ._lifetime import log
@@ -21,6 +23,9 @@ CHECK_INTERVAL = 0.002
 """How often a cancelled body is checked for having swallowed its cancellation."""
 SLOW_BODY_TIME = 5.0
 """How long a body may run after its loss before the client warns."""
+ABANDONMENT_DELAY = 0.25
+"""How long a generator may stay suspended after its consumer was cancelled. If nothing else refers to it, asyncio
+closes it in a new task, and its cleanup needs the hold."""
 PROPAGATION_STEPS = 4
 """For how many iterations of the event loop a worker awaits the cancellation of the lost block that has started it.
 Each TaskGroup between the two takes one."""
@@ -35,30 +40,44 @@ def in_lost_body() -> bool:
 
 
 class Abandonment:
-    """Calls `give_up` if the current task ends cancelled before `close` has marked the end of a block.
+    """Calls `give_up` if a block is suspended in a generator whose consumer has ended cancelled, until `close`.
 
-    Such a block is suspended in a generator whose consumer has gone, and only the garbage collector would end it. A
-    task that ends normally may have left its block to another task, as a fixture does.
+    Only the garbage collector would end such a block. Any other block may have been left to another task, as a fixture
+    or `AsyncExitStack.pop_all` does.
     """
 
     def __init__(self, name: str, give_up: Callable[[], object]) -> None:
         self._name = name
         self._give_up = give_up
-        self._task = asyncio.current_task()
-        if self._task:
-            self._task.add_done_callback(self._on_task_done)
+        self._generators = running_generators()
+        self._consumer: asyncio.Task[Any] | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        if self._generators:
+            self._follow(asyncio.current_task())
 
-    def _on_task_done(self, task: "asyncio.Task[Any]") -> None:
-        if task.cancelled():
-            log.warning(
-                "giving up %s, whose task was cancelled while its block was suspended in a generator", self._name
-            )
-            self._give_up()
+    def _follow(self, consumer: "asyncio.Task[Any] | None") -> None:
+        self._consumer = consumer
+        if consumer:
+            consumer.add_done_callback(self._on_consumer_done)
+
+    def _on_consumer_done(self, consumer: "asyncio.Task[Any]") -> None:
+        if consumer.cancelled() and self._generators:
+            self._timer = consumer.get_loop().call_later(ABANDONMENT_DELAY, self._give_up_unless_resumed)
+
+    def _give_up_unless_resumed(self) -> None:
+        if successor := task_inside(self._generators):
+            self._follow(successor)
+            return
+        log.warning("giving up %s, whose task was cancelled while its block was suspended in a generator", self._name)
+        self._give_up()
 
     def close(self) -> None:
-        if self._task:
-            self._task.remove_done_callback(self._on_task_done)
-        self._task = None
+        if self._consumer:
+            self._consumer.remove_done_callback(self._on_consumer_done)
+        if self._timer:
+            self._timer.cancel()
+        self._consumer = None
+        self._generators = []
 
 
 class Body:
@@ -119,6 +138,9 @@ class Body:
         if steps:
             self.task.get_loop().call_soon(self._await_parent, cancellation, steps - 1)
         else:
+            # A variable may refer to an old cancellation, which must not spare the task its first one.
+            if cancellation.bodies and not self.task.done() and not is_stopping(self.task, self.handling, stored=False):
+                cancellation.send()
             self._check(cancellation)
 
     def _repeat(self, cancellation: "_Cancellation") -> None:

@@ -5,10 +5,12 @@ refers to. The tests of losses run with several versions of Python for that reas
 """
 
 import asyncio
+import contextlib
 import gc
 import inspect
 import sys
 from collections.abc import Iterator
+from types import FrameType
 from typing import Any
 
 from ._async_greenlets import handled_in_greenlets
@@ -56,6 +58,25 @@ def _awaited(awaitable: Any) -> Iterator[Any]:
             yield from _awaited(each)
 
 
+def running_generators() -> list[FrameType]:
+    """Returns the frames of the async generators in which the caller runs, except those of context managers."""
+    found = []
+    frame = inspect.currentframe()
+    while frame and frame.f_back:
+        if frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR and frame.f_back.f_globals is not vars(contextlib):
+            found.append(frame)
+        frame = frame.f_back
+    return found
+
+
+def task_inside(generators: list[FrameType]) -> "asyncio.Task[Any] | None":
+    """Returns a task that is waiting inside one of the generators, because it is reading or closing it."""
+    for task in asyncio.all_tasks():
+        if any(getattr(each, "ag_frame", None) in generators for each in _awaited(task)):
+            return task
+    return None
+
+
 def _includes_cancellation(handled: list[Any], ignored: BaseException | None) -> bool:
     """Reports whether one of the objects is a CancelledError, or an exception that has replaced one."""
     for each in handled:
@@ -75,13 +96,14 @@ def _handled_in_its_greenlets(coroutine: Any) -> list[BaseException]:
     return handled_in_greenlets(gc.get_referents(coroutine if sys.version_info >= (3, 11) else coroutine.cr_frame))
 
 
-def _is_cleaning_up(coroutine: Any, ignored: BaseException | None) -> bool:
+def _is_cleaning_up(coroutine: Any, ignored: BaseException | None, stored: bool) -> bool:
     """Reports whether a suspended coroutine, or a greenlet that it drives, is handling a cancellation."""
     referents = gc.get_referents(coroutine)
     # A TaskGroup keeps a cancellation in a variable while its tasks end.
-    stored = [each for each in referents if isinstance(each, asyncio.CancelledError) and each is not ignored]
+    variables = referents if stored or getattr(coroutine, "__name__", "") == "__aexit__" else []
+    kept = any(isinstance(each, asyncio.CancelledError) and each is not ignored for each in variables)
     handled = referents[-2:]  # The handled exception comes last, or on Python 3.10 before its traceback.
-    return bool(stored) or _includes_cancellation(handled + _handled_in_its_greenlets(coroutine), ignored)
+    return kept or _includes_cancellation(handled + _handled_in_its_greenlets(coroutine), ignored)
 
 
 def is_cleaning_up_in_greenlet(task: "asyncio.Task[Any]", ignored: BaseException | None) -> bool:
@@ -89,13 +111,16 @@ def is_cleaning_up_in_greenlet(task: "asyncio.Task[Any]", ignored: BaseException
     return any(_includes_cancellation(_handled_in_its_greenlets(each), ignored) for each in _awaited(task))
 
 
-def is_stopping(task: "asyncio.Task[Any]", ignored: BaseException | None) -> bool:
-    """Reports whether a task is about to get a CancelledError, or is cleaning up after one other than `ignored`."""
+def is_stopping(task: "asyncio.Task[Any]", ignored: BaseException | None, *, stored: bool = True) -> bool:
+    """Reports whether a task is about to get a CancelledError, or is cleaning up after one other than `ignored`.
+
+    Without `stored`, one that is merely kept in a variable counts only in an `__aexit__`.
+    """
     for each in _awaited(task):
         if asyncio.isfuture(each):
             if each.cancelled() or getattr(each, "_must_cancel", False):
                 return True
-        elif _is_cleaning_up(each, ignored):
+        elif _is_cleaning_up(each, ignored, stored):
             return True
     return False
 
