@@ -33,8 +33,10 @@ const (
 	Release17Commit = "5f957d60"
 	// Release18Commit is the commit of release 0.18.0.
 	Release18Commit = "ff35ca94"
+	// Release19Commit is the commit of release 0.19.0.
+	Release19Commit = "264f252e"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "264f252e"
+	PreviousCommit = "326f02aa"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -76,6 +78,9 @@ func BuildRelease17() (*Binary, error) { return buildCommit(Release17Commit, "HO
 
 // BuildRelease18 is like BuildReleased for Release18Commit and the variable HOLT_TEST_RELEASE18.
 func BuildRelease18() (*Binary, error) { return buildCommit(Release18Commit, "HOLT_TEST_RELEASE18") }
+
+// BuildRelease19 is like BuildReleased for Release19Commit and the variable HOLT_TEST_RELEASE19.
+func BuildRelease19() (*Binary, error) { return buildCommit(Release19Commit, "HOLT_TEST_RELEASE19") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {
