@@ -45,6 +45,29 @@ test("a move to a path with a missing parent offers 'Create with parents', which
   assert.deepEqual(p.shownMessages, ["/a was moved to /b/c."])
 })
 
+test("'Create with parents' moves the renewed preview after a conflict", async (t) => {
+  let version = 0
+  const p = page(t, (method, url, { body }) => {
+    if (url.pathname === "/v1/limits") return serverResponse(5, limits)
+    if (method === "GET") return tree(url, [line("/a", "old", { stat: { ...stat, version } })])
+    const { ops } = JSON.parse(body)
+    if (!ops[0].parents) return errorResponse(5, 404, "no_node")
+    const isCurrent = ops.some((op) => op.version === version)
+    return isCurrent ? serverResponse(6, { results: [] }) : errorResponse(5, 412, "bad_version")
+  })
+  moveDialog(p.app, "/a")
+  await settle()
+  p.enter("New path", { value: "/b/c" })
+  p.click("Move")
+  await settle()
+  version++
+  for (let i = 0; i < 2; i++) {
+    p.click("Create with parents")
+    await settle()
+  }
+  assert.deepEqual(p.shownMessages, ["/a was moved to /b/c."])
+})
+
 test("a move that is cancelled in flight does not restore its counters, and says so", async (t) => {
   const { held, open } = gate()
   const writes = []

@@ -100,6 +100,22 @@ test("after Cancel, the page says that an attempt may still be applied until its
   }
 })
 
+test("a dialog says that it has ignored a control in its body while another action was running", async (t) => {
+  const { held, open } = gate()
+  const p = pageWithToasts(t, () => held)
+  const dialog = openDialog({ title: "Tokens", body: [], buttons: [] })
+  const revoke = async (action) => {
+    await p.write(action)
+    return false
+  }
+  const first = dialog.press(revoke)
+  await dialog.press(revoke)
+  open(serverResponse(2, {}))
+  await first
+  assert.match(p.text(), /did nothing/)
+  assert.equal(fetch.mock.callCount(), 1)
+})
+
 test("an action outside a dialog offers Cancel in a toast while it retries", async (t) => {
   const p = pageWithToasts(t, () => errorResponse(1, 503, "no_leader"))
   const clock = new Clock(t)

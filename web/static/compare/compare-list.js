@@ -183,7 +183,7 @@ export function differenceList(app, c, plan, onChange, compareAgain) {
   function copy(d, to, e) {
     const n = size(d), path = absolutePath(c.sides[to].root, d.at)
     if (busy) return
-    if (d[other(to)] || n === 1) return void actWithToast(app, run, signal)
+    if (d[other(to)] || n === 1) return void actWithToast(app, run)
     openDialog({ title: "Delete a subtree", body: [h("p", null, pathText(path), ` and ${plural(n - 1, "znode")} below.`)], buttons: [{ label: "Delete", kind: "danger", run }] })
     /** @param {Action} action */
     async function run(action) {

@@ -6,6 +6,8 @@ import { act } from "./plan.js"
 import { visible } from "../connection/path.js"
 import { Problem, problemBox, errorMessage, retryMessage } from "../connection/problems.js"
 
+const STILL_BUSY = "Your last click did nothing, because the previous action was still running. Repeat it."
+
 /** Runs when a button is pressed, with the plan that the dialog shows. The dialog closes afterwards, unless the
  * function returns false or throws an error, which is then shown.
  * @template [T=unknown]
@@ -82,6 +84,12 @@ export function openDialog(d) {
       showStatus("")
     }
   }
+  /** Runs the action of a control in the body, which stays enabled while another action runs.
+   * @param {DialogAction<T>} run */
+  function pressInBody(run) {
+    if (busy && !currentGesture().isRepeated) fill(error, STILL_BUSY)
+    return press(run)
+  }
   const first = d.buttons.find((b) => b.kind === "main" || b.kind === "danger")
   for (const b of d.buttons) {
     const type = b === first ? "submit" : "button"
@@ -132,5 +140,5 @@ export function openDialog(d) {
     preview.onChange = updateButtons
     void preview.refresh()
   }
-  return { element, close, press, showStatus, showError: (/** @type {string} */ text) => fill(error, visible(text)) }
+  return { element, close, press: pressInBody, showStatus, showError: (/** @type {string} */ text) => fill(error, visible(text)) }
 }

@@ -122,8 +122,10 @@ function copyDialog(app, path, moves) {
     const warning = await checkPolicy(lines, target)
     rejectIf(accept.box, !!warning && warning !== acceptedWarning &&
       "The new path is under a different policy. Confirm that above, or choose another path.")
-    return withParents(action, target,
-      (attempt, accepted) => write(attempt, lines, target, createsParents || accepted), dialog.close)
+    // Each failed attempt renews the preview.
+    return withParents(action, target, async (attempt, accepted) => {
+      await write(attempt, accepted ? preview.take() : lines, target, createsParents || accepted)
+    }, dialog.close)
   }
   const dialog = openDialog({
     title: `${label} a znode`, buttons: [{ label, kind: "main", run: submit }], closed: () => clearTimeout(typing),

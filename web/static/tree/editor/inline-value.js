@@ -136,7 +136,7 @@ export class InlineValue {
       if (e.isComposing) return
       const saves = (e.key === "Enter" && e.target === field) || (e.key === "s" && (e.ctrlKey || e.metaKey))
       if (saves) e.preventDefault()
-      if (saves) void this.save()
+      if (saves && !e.repeat) void this.save()
       else if (e.key === "Escape") this.close()
     })
     // The timeout lets the focus arrive at its destination.
