@@ -243,6 +243,7 @@ func (cmd *snapshotLsCmd) Run(ctx context.Context, con *cli.Console) error {
 	if skipped > 0 {
 		fmt.Fprintf(con.Err, "%d files were not examined, because more than %d lack the name of a scheduled backup\n", skipped, backup.MaxInspectedFiles)
 	}
+	warnAboutOrder(con.Err, backups)
 	if cmd.JSON {
 		return writeBackupsAsJSON(con, store, backups)
 	}
@@ -256,6 +257,23 @@ func (cmd *snapshotLsCmd) Run(ctx context.Context, con *cli.Console) error {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", cmp.Or(b.Lineage.String(), "-"), when, zxid, cli.FormatSize(uint64(b.Bytes)), cli.OneLine(store.Path(b.Name)))
 	}
 	return t.Flush()
+}
+
+// warnAboutOrder warns about each cluster whose last backup does not have its highest zxid. The names cannot show whether a
+// clock was put back or the data directories were rolled back, so only the operator can tell which backup is the newest.
+func warnAboutOrder(w io.Writer, backups []backup.Info) {
+	last, highest := map[znode.Lineage]backup.Info{}, map[znode.Lineage]backup.Info{}
+	for _, b := range backups {
+		last[b.Lineage] = b
+		if b.Zxid >= highest[b.Lineage].Zxid {
+			highest[b.Lineage] = b
+		}
+	}
+	for _, b := range backups {
+		if b.Lineage != 0 && b.Name == highest[b.Lineage].Name && b.Name != last[b.Lineage].Name {
+			fmt.Fprintf(w, "warning: %s has a higher zxid than the last backup of its cluster; if a clock was put back, it is the newest\n", cli.OneLine(b.Name))
+		}
+	}
 }
 
 func writeBackupsAsJSON(con *cli.Console, store backup.Store, backups []backup.Info) error {
