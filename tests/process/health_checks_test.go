@@ -41,6 +41,8 @@ func TestTheGuideToHealthChecksWorks(t *testing.T) {
 			{Command: "while holt get /services/web/one >/dev/null 2>&1; do sleep 0.1; done"},
 			{Command: duringOutage, Output: []string{"1"}},
 			{Command: "holt ls /instances/web", Output: []string{"one"}},
+			{Command: "holt create /maintenance/web/two >/dev/null; ln -s missing/file two.maintenance"}, // The check cannot write its file.
+			{Command: "sh check.sh two 127.0.0.1:8001 2>/dev/null; echo $?", Output: []string{"1"}},
 			{
 				Command: promtool + " check service-discovery --timeout=3s prometheus.yml web 2>/dev/null | jq -r '.[].labels.instance'",
 				Output:  []string{"127.0.0.1:8001"},
