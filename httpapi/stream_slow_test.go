@@ -250,28 +250,37 @@ func TestAReaderThatAcceptsDataInStepsKeepsItsStream(t *testing.T) {
 	})
 }
 
-// The response to a write in a session follows the session's earlier events, however long a slow client needs to read them.
+// The response to a write in a session waits for the session's earlier events for as long as their stream lasts.
 func TestAResponseWaitsForAStreamThatIsReadSlowly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newStreamServer(t, newPipes())
-		id, key, _ := w.openSession(1)
-		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
-		stream := w.rawWatch(events(id) + "?include=data")
-		go readSlowlyUntil(stream, "the end of the test")
-		synctest.Wait()
-		w.do("create /a " + strings.Repeat("x", 400_000))
-		conn := w.sendText("PUT /v1/znodes/b HTTP/1.1\r\nHost: localhost\r\nHolt-Session: " + id + "\r\n\r\n")
-		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil {
-			t.Fatalf("reading the response to the write failed: %v, want it after the event", err)
-		}
-		defer res.Body.Close()
-		if res.StatusCode != http.StatusCreated {
-			t.Errorf("the write got the status %d, want 201", res.StatusCode)
-		}
-		_ = stream.Close()
-		time.Sleep(time.Minute) // The reader may still be pausing.
-	})
+	for name, read := range map[string]func(stream io.Reader){
+		"to its end": func(stream io.Reader) { readSlowlyUntil(stream, "the end of the test") },
+		"and then not at all": func(stream io.Reader) {
+			for range 2 {
+				_, _ = io.CopyN(io.Discard, stream, 128<<10) // The test needs only the pauses.
+				time.Sleep(8 * time.Second)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newStreamServer(t, newPipes())
+				id, key, _ := w.openSession(1)
+				w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
+				stream := w.rawWatch(events(id) + "?include=data")
+				go read(stream)
+				synctest.Wait()
+				w.do("create /a " + strings.Repeat("x", 400_000))
+				conn := w.sendText("PUT /v1/znodes/b HTTP/1.1\r\nHost: localhost\r\nHolt-Session: " + id + "\r\n\r\n")
+				if res, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
+					t.Errorf("reading the response to the write failed: %v, want 201", err)
+				} else if _ = res.Body.Close(); res.StatusCode != http.StatusCreated {
+					t.Errorf("the write got the status %d, want 201", res.StatusCode)
+				}
+				_ = stream.Close()
+				time.Sleep(time.Minute) // The reader may still be pausing.
+			})
+		})
+	}
 }
 
 // readSlowlyUntil returns the body of a stream up to the line that contains last, or up to its end.

@@ -78,11 +78,11 @@ func (p *readerPace) readyAt(now time.Time, n int) time.Time {
 
 // writePart writes b under one deadline.
 func (s *stream) writePart(b []byte) error {
-	if s.unflushed+len(b) > flushBytes && s.sub != nil {
-		s.sub.Advanced()
-	}
 	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
 		ready := s.pace.readyAt(time.Now(), s.unflushed)
+		if s.unflushed > 0 && s.sub != nil {
+			s.sub.Advanced(ready)
+		}
 		s.unflushed = 0
 		s.req.setWriteDeadline(ready.Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/partRate))
 	}

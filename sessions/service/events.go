@@ -67,8 +67,8 @@ type Subscription struct {
 	// skipsEphemerals is set by SkipEphemerals.
 	skipsEphemerals bool
 	hiddenChanges   []znode.Path // see HidChanges
-	// advancedAt is the time of the last call of Advanced, or nil. Other goroutines read it.
-	advancedAt atomic.Pointer[time.Time]
+	// readingUntil is the argument of the last call of Advanced, or nil. Other goroutines read it.
+	readingUntil atomic.Pointer[time.Time]
 }
 
 // denial is a path at which a policy or an ACL has hidden an event.
@@ -166,13 +166,9 @@ func (sub *Subscription) Sent(z znode.Zxid) {
 	}
 }
 
-// Advanced records that the client has accepted another part of a long transfer, which extends the waits in AwaitEvents.
-func (sub *Subscription) Advanced() {
-	if sub.filter.Session != 0 {
-		now := time.Now()
-		sub.advancedAt.Store(&now)
-	}
-}
+// Advanced records that the client has accepted another part of a long transfer, and counts as reading it until the given time.
+// That extends the waits in AwaitEvents.
+func (sub *Subscription) Advanced(until time.Time) { sub.readingUntil.Store(&until) }
 
 // Close ends the subscription.
 func (sub *Subscription) Close() {
@@ -208,7 +204,7 @@ func (s *Service) AwaitEvents(ctx context.Context, c *Caller, z znode.Zxid, limi
 		if err == nil || errors.Is(err, watch.ErrClosed) {
 			return nil
 		}
-		if ctx.Err() != nil || !s.subscriptions.advancedAfter(owner, began) {
+		if ctx.Err() != nil || !s.subscriptions.readsAfter(owner, began) {
 			s.log.Warn("response aborted because the events before it could not be sent", "session", owner, "zxid", z, "error", err)
 			return err
 		}
@@ -487,12 +483,12 @@ func (set *subscriptionSet) remove(sub *Subscription) {
 	delete(set.open, sub)
 }
 
-// advancedAfter reports whether a subscription of the session has advanced after t.
-func (set *subscriptionSet) advancedAfter(session znode.Owner, t time.Time) bool {
+// readsAfter reports whether the client of one of the session's subscriptions counts as reading after t.
+func (set *subscriptionSet) readsAfter(session znode.Owner, t time.Time) bool {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	for sub, info := range set.open {
-		if at := sub.advancedAt.Load(); info.Filter.Session == session && at != nil && at.After(t) {
+		if until := sub.readingUntil.Load(); info.Filter.Session == session && until != nil && until.After(t) {
 			return true
 		}
 	}
