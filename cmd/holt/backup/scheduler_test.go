@@ -455,12 +455,13 @@ func TestBackupsContinueWhileQueriesToOtherMembersAreSlow(t *testing.T) {
 		for range 4 {
 			c.start(true, func(m *testMember) { m.every, m.askDelay = time.Second, 2*time.Second })
 		}
-		for range 300 {
+		for range 1200 {
 			c.write()
 			time.Sleep(time.Second)
 		}
-		if got := c.uploads.Load(); got < 15 {
-			t.Errorf("%d uploads in five minutes, want at least 15", got)
+		// The pauses are random, and give about 120 uploads. If they ignored the delay, there would be about 15.
+		if got := c.uploads.Load(); got < 50 {
+			t.Errorf("%d uploads in twenty minutes, want at least 50", got)
 		}
 	})
 }
