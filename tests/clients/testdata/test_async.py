@@ -679,7 +679,6 @@ class Cancellations(AsyncCase):
             generator = stream(start())
             with self.assertLogs("holt") as logs:
                 await asyncio.wait([asyncio.create_task(consume(generator))])
-                await eventually(lambda logs=logs: logs.output)
             self.assertIn("generator", "".join(logs.output))
             await eventually(is_given_up, self.sessions)
             with self.assertRaises(error):

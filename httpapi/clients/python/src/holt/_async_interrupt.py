@@ -62,14 +62,19 @@ class Abandonment:
 
     def _on_consumer_done(self, consumer: "asyncio.Task[Any]") -> None:
         if consumer.cancelled() and self._generators:
+            # If a loss has cancelled the consumer, nothing else tells the program why its task has ended.
+            log.warning(
+                "the task of %s was cancelled while its block was suspended in a generator; "
+                "giving it up unless another task continues that generator",
+                self._name,
+            )
             self._timer = consumer.get_loop().call_later(ABANDONMENT_DELAY, self._give_up_unless_resumed)
 
     def _give_up_unless_resumed(self) -> None:
         if successor := task_inside(self._generators):
             self._follow(successor)
-            return
-        log.warning("giving up %s, whose task was cancelled while its block was suspended in a generator", self._name)
-        self._give_up()
+        else:
+            self._give_up()
 
     def close(self) -> None:
         if self._consumer:
