@@ -2707,8 +2707,8 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "an edit in the web UI does not record its type",
 		file:    "web/static/connection/types.js",
-		old:     "if (!record) return (await",
-		new:     "if (api) return (await",
+		old:     "if (!record) {",
+		new:     "if (api) {",
 		test:    "TestAnEditKeepsTheTypeUnlessTheUserAgrees",
 		testPkg: "tests/ui",
 	}, {
