@@ -90,7 +90,7 @@ func TestResponsesDoNotStarveABody(t *testing.T) {
 func TestARequestThatIsAloneMayOutgrowThePool(t *testing.T) {
 	table := newTable(t, Config{MaxBytes: 1000})
 	first, second := open(table, "app"), open(table, "app")
-	if !first.TryExtend(600) || !first.TryExtend(600) {
+	if !first.TryExtend(600) || !first.TryExtend(700) {
 		t.Error("TryExtend() = false for the only request, want true")
 	}
 	second.Force(Bytes, 1)

@@ -58,8 +58,12 @@ func poolLoads() []poolLoad {
 		return slices.Repeat(append([]*zookeeperRequest{large}, slices.Repeat([]*zookeeperRequest{small}, 40/times)...), times)
 	}
 	get := func(path string) *zookeeperRequest { return call("getData", 4, path, false) }
-	set := func(size int) *zookeeperRequest { return call("setData", 5, "/load/written", strings.Repeat("x", size), -1) }
-	put := func(size int) httpRequest { return httpRequest("PUT /v1/znodes/load/written " + strings.Repeat("x", size)) }
+	set := func(size int) *zookeeperRequest {
+		return call("setData", 5, "/load/written", strings.Repeat("x", size), -1)
+	}
+	put := func(size int) httpRequest {
+		return httpRequest("PUT /v1/znodes/load/written " + strings.Repeat("x", size))
+	}
 	pipeline := func(path string) httpRequest {
 		line := `{"op":"get","path":"` + path + `"}` + strings.Repeat(" ", 30_000) + "\n"
 		return httpRequest("Content-Type: application/x-ndjson\nPOST /v1/pipeline " + strings.Repeat(line, 3))

@@ -14,7 +14,6 @@ import (
 
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/httpapi/client"
-	"holt/raftfsm/background"
 	"holt/tests/harness"
 	"holt/tests/tier"
 	"holt/tests/zookeeper/zktest"
@@ -109,6 +108,14 @@ func TestASmallMemberServesALargeZooKeeperFleet(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
+	sleep := func(d time.Duration) (elapsed bool) {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(d):
+			return true
+		}
+	}
 	var fleet sync.WaitGroup
 	defer fleet.Wait()
 	defer stop()
@@ -118,7 +125,7 @@ func TestASmallMemberServesALargeZooKeeperFleet(t *testing.T) {
 	}
 	for i, conn := range conns {
 		fleet.Go(func() {
-			for pause := period * time.Duration(i) / clients; background.Sleep(ctx, pause); pause = period {
+			for pause := period * time.Duration(i) / clients; sleep(pause); pause = period {
 				if err := setStatus(conn, 2000); err != nil {
 					t.Errorf("a write of client %d failed: %v", i, err)
 					stop()
@@ -126,7 +133,7 @@ func TestASmallMemberServesALargeZooKeeperFleet(t *testing.T) {
 			}
 		})
 	}
-	background.Sleep(ctx, length)
+	sleep(length)
 
 	began := time.Now()
 	if err := setStatus(openZooKeeperSession(t, zktest.Addr(m)), 100_000); err != nil {
