@@ -216,7 +216,8 @@ function pause(ms, signal) {
       resolve(null)
     }
     signal.addEventListener("abort", end)
-    setTimeout(end, signal.aborted ? 0 : ms)
+    if (signal.aborted) end()
+    else setTimeout(end, ms)
   })
 }
 
