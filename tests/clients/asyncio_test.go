@@ -24,6 +24,7 @@ import (
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"
+	"holt/tests/zookeeper/zktest"
 )
 
 // fastAPIProgram returns a program from the environment that has FastAPI, uvicorn and a recent Python.
@@ -242,9 +243,10 @@ func newShop(t *testing.T, endpoints ...string) *shop {
 
 // start starts an instance. The returned function sends it SIGTERM and waits for its end.
 func (s *shop) start(address string) (stop func()) {
-	_, port, _ := net.SplitHostPort(address)
+	host, port, _ := net.SplitHostPort(address)
 	line := regexp.MustCompile(`SHOP_ADDRESS=.* uvicorn .*`).FindString(strings.ReplaceAll(s.page, "\\\n", " "))
-	cmd := command(s.t, s.env, "sh", "-c", "exec env "+strings.ReplaceAll(line, "8081", port))
+	line = strings.NewReplacer("127.0.0.1", host, "8081", port).Replace(line)
+	cmd := command(s.t, s.env, "sh", "-c", "exec env UVICORN_HOST="+host+" "+line)
 	cmd.Dir = s.dir
 	cmd.Stderr = harness.NewLog(s.t, address)
 	check(s.t, cmd.Start())
@@ -282,7 +284,7 @@ func TestARollingRestartOfTheAsyncioGuidesServiceRefusesNoRequest(t *testing.T) 
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	shop := newShop(t, m.URL)
-	addresses := harness.FreeAddrs(t, "127.0.0.1", 2)
+	addresses := zktest.FreeAddrs(t, 2)
 	stops := []func(){shop.start(addresses[0]), shop.start(addresses[1])}
 	group, err := recipes.FollowMembers(t.Context(), m.Client(), "/shop/instances")
 	check(t, err)
@@ -331,7 +333,7 @@ func TestTheAsyncioGuidesServiceStartsWithoutAQuorum(t *testing.T) {
 	for _, m := range cluster.Members[1:] {
 		m.Kill()
 	}
-	address := harness.FreeAddrs(t, "127.0.0.1", 1)[0]
+	address := zktest.FreeAddrs(t, 1)[0]
 	shop.start(address)
 	awaitText(t, "http://"+address, "Hello")
 }
@@ -342,7 +344,7 @@ func TestTheAsyncioGuidesServiceRuns(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	shop := newShop(t, m.URL)
-	addresses := harness.FreeAddrs(t, "127.0.0.1", 2)
+	addresses := zktest.FreeAddrs(t, 2)
 	report := m.URL + "/v1/znodes/shop/report"
 
 	stopFirst := shop.start(addresses[0])
@@ -366,8 +368,13 @@ func TestTheAsyncioGuidesServiceRuns(t *testing.T) {
 	awaitText(t, report, addresses[0])
 	awaitText(t, "http://"+addresses[0], `["`+addresses[0]+`"]`)
 	stopFirst()
-	if _, _, sessions := m.Get("/v1/sessions"); strings.Contains(sessions, `"owner"`) {
-		t.Errorf("the sessions %s are left after both instances have stopped, want none", sessions)
+	// An instance that exits waits only briefly for the response to a close, which a busy member may apply later.
+	harness.EventuallyObserved(t, time.Minute, "no session is left", func() (any, bool) {
+		_, _, sessions := m.Get("/v1/sessions")
+		return sessions, !strings.Contains(sessions, `"owner"`)
+	})
+	if m.Log.Has("expiring sessions") {
+		t.Error("a session has expired, want the instances to close theirs")
 	}
 }
 

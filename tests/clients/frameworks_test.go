@@ -16,6 +16,7 @@ import (
 	"holt/tests/needs"
 	"holt/tests/testutil"
 	"holt/tests/tier"
+	"holt/tests/zookeeper/zktest"
 )
 
 var installFrameworks = sync.OnceValue(func() error { return shell(bin.Root, "tests/scripts/install-frameworks") })
@@ -43,7 +44,7 @@ func startPostgreSQL(t *testing.T) string {
 		return cmd
 	}
 	requireSuccess(t, "initdb", unprivileged("initdb", "--no-sync", "--username=postgres", "--auth=trust", dir).Run())
-	address := harness.FreeAddrs(t, "127.0.0.1", 1)[0]
+	address := zktest.FreeAddrs(t, 1)[0]
 	host, port, _ := net.SplitHostPort(address)
 	server := unprivileged("postgres", "-D", dir, "-h", host, "-p", port, "-k", "", "-F")
 	check(t, server.Start())
@@ -91,7 +92,7 @@ func testGevent(t *testing.T, configuration string) {
 	m := bin.NewMember(t, "a").Start().Ready()
 	put(t, m.Client(), "/colour", "blue")
 	local := testutil.Relay{Target: func() string { return m.HTTPAddr }}.Start(t, "127.0.0.1:0")
-	address := harness.FreeAddrs(t, "127.0.0.1", 1)[0]
+	address := zktest.FreeAddrs(t, 1)[0]
 	env := []string{"HOLT_ENDPOINTS=" + strings.Replace(local, "127.0.0.1", "localhost", 1), "HOME=" + t.TempDir()}
 	cmd := command(t, env, frameworkProgram(t, "gunicorn"), "-c", file, "--preload", "-k", "gevent", "-b", address, "preloaded_app:app")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -29,9 +29,8 @@ ENDPOINT = os.environ["HOLT_ENDPOINTS"]
 SECURE_ENDPOINT = os.environ["TEST_SECURE_ENDPOINT"]
 CERTS = pathlib.Path(os.environ["TEST_CERTS"])
 AS_ROOT = f"--endpoints {SECURE_ENDPOINT} --ca {CERTS}/ca.crt --user root --password-file {CERTS}/root.pw".split()
-LONG_SESSION = 600  # This timeout outlasts the suite, so only a close can end such a session.
-
-faulthandler.dump_traceback_later(240, exit=True)
+LONG_SESSION = 600  # This timeout outlasts a test, so only a close can end such a session.
+MAX_TEST_TIME = 240  # A test that takes longer ends the suite with the stacks of all threads.
 
 
 def run_holt(*arguments):
@@ -72,6 +71,7 @@ def message(kind, **fields):
 
 class Case(unittest.TestCase):
     def setUp(self):
+        faulthandler.dump_traceback_later(MAX_TEST_TIME, exit=True)
         self.client = self.connect()
         self.path = "/" + self.id()
 
