@@ -250,6 +250,24 @@ func TestAReaderThatAcceptsDataInStepsKeepsItsStream(t *testing.T) {
 	})
 }
 
+// The kernel of a client that has stopped reading may take a little more shortly before the write timeout.
+func TestALittleProgressDoesNotRenewTheWriteTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStreamServer(t, newPipes())
+		w.do("create /a " + strings.Repeat("x", 1_000_000))
+		conn := w.rawWatch("/v1/watch/a?include=data&since=0")
+		for _, pause := range []time.Duration{8 * time.Second, 7 * time.Second} {
+			if _, err := io.CopyN(io.Discard, conn, 32<<10); err != nil {
+				t.Fatalf("reading before the write timeout failed: %v, want the stream to continue", err)
+			}
+			time.Sleep(pause)
+		}
+		if n, _ := w.Hub.Streams(); n != 0 {
+			t.Errorf("%d streams remain 15 s after the client has stalled, want none", n)
+		}
+	})
+}
+
 // The response to a write in a session waits for the session's earlier events for as long as their stream lasts.
 func TestAResponseWaitsForAStreamThatIsReadSlowly(t *testing.T) {
 	for name, read := range map[string]func(stream io.Reader){

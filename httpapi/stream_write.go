@@ -46,12 +46,13 @@ func (s *stream) write(b []byte) error {
 		}
 	}
 	s.req.claim.Count(0, len(b))
-	for ; len(b) > flushBytes && !s.ending(); b = b[flushBytes:] {
-		if err := s.writePart(b[:flushBytes]); err != nil {
+	continues := false
+	for ; len(b) > flushBytes && !s.ending(); b, continues = b[flushBytes:], true {
+		if err := s.writePart(b[:flushBytes], continues); err != nil {
 			return err
 		}
 	}
-	return s.writePart(b)
+	return s.writePart(b, continues)
 }
 
 // readerPace estimates when a slow client can accept more. Its kernel takes hundreds of kilobytes at once, and then nothing until
@@ -59,12 +60,24 @@ func (s *stream) write(b []byte) error {
 // have stopped for good.
 type readerPace struct {
 	asked     time.Time // the time of the last call of readyAt
+	ready     time.Time // its result
 	busyUntil time.Time
 }
 
 // readyAt returns the time from which the next write's timeout counts. The client has accepted n bytes since the last call, or n is
-// 0 if the stream has paused in between.
-func (p *readerPace) readyAt(now time.Time, n int) time.Time {
+// 0 if the stream has paused in between. continues is true if the write continues a block.
+func (p *readerPace) readyAt(now time.Time, n int, continues bool) time.Time {
+	// The kernel of a stalled client may still take a little after some seconds, which must not earn it another timeout. Within
+	// a block, n bytes therefore earn only the time to wait for them and the time to read them.
+	earned := p.ready.Add(2 * readingTime(n))
+	if p.ready = p.estimate(now, n); continues && earned.Before(p.ready) {
+		p.ready = earned
+	}
+	return p.ready
+}
+
+// estimate returns the time at which the client will have read all that it has accepted.
+func (p *readerPace) estimate(now time.Time, n int) time.Time {
 	if n > 0 && now.Sub(p.asked) > slowWrite {
 		p.busyUntil = now
 	}
@@ -72,14 +85,16 @@ func (p *readerPace) readyAt(now time.Time, n int) time.Time {
 	if p.busyUntil.Before(now) {
 		return now
 	}
-	p.busyUntil = now.Add(min(p.busyUntil.Sub(now)+time.Duration(n)*time.Second/slowestReader, maxReadingTime))
+	p.busyUntil = now.Add(min(p.busyUntil.Sub(now)+readingTime(n), maxReadingTime))
 	return p.busyUntil
 }
 
-// writePart writes b under one deadline.
-func (s *stream) writePart(b []byte) error {
+func readingTime(n int) time.Duration { return time.Duration(n) * time.Second / slowestReader }
+
+// writePart writes b under one deadline. continues is false for the first part of a block.
+func (s *stream) writePart(b []byte, continues bool) error {
 	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
-		ready := s.pace.readyAt(time.Now(), s.unflushed)
+		ready := s.pace.readyAt(time.Now(), s.unflushed, continues)
 		if s.unflushed > 0 && s.sub != nil {
 			s.sub.Advanced(ready)
 		}
