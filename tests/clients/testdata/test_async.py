@@ -679,10 +679,28 @@ class Cancellations(AsyncCase):
             generator = stream(start())
             with self.assertLogs("holt") as logs:
                 await asyncio.wait([asyncio.create_task(consume(generator))])
+                await eventually(lambda logs=logs: logs.output)
             self.assertIn("generator", "".join(logs.output))
             await eventually(is_given_up, self.sessions)
             with self.assertRaises(error):
                 await anext(generator)
+
+    async def test_a_generator_that_asyncio_closes_is_reported_only_after_a_loss(self):
+        async def stream():
+            async with self.subject.lock(self.path) as lock:
+                yield lock
+
+        async def consume(interrupt):
+            async for lock in stream():
+                interrupt(lock)
+                await forever()
+
+        with self.assertNoLogs("holt"):
+            await asyncio.wait([asyncio.create_task(consume(lambda _: asyncio.current_task().cancel()))])
+            await eventually(lambda: not self.sessions(), self.sessions)
+        with self.assertLogs("holt") as logs:
+            await asyncio.wait([asyncio.create_task(consume(lambda lock: self.client.delete(lock.path)))])
+        self.assertIn("has cancelled the consumer", "".join(logs.output))
 
     async def test_a_hold_can_be_entered_in_one_task_and_left_in_another(self):
         async with contextlib.AsyncExitStack() as stack:

@@ -167,7 +167,7 @@ class _Hold:
             raise BadArguments(f"{self.path} has already been entered; each `async with` needs a call of its own")
         self._entered = True
         self._body = Body(self.path, lambda: not self._ending and not self.held)
-        self._abandonment = Abandonment(self.path, self._abandon)
+        self._abandonment = Abandonment(self.path, self._abandon, self._body)
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:

@@ -43,12 +43,13 @@ class Abandonment:
     """Calls `give_up` if a block is suspended in a generator whose consumer has ended cancelled, until `close`.
 
     Only the garbage collector would end such a block. Any other block may have been left to another task, as a fixture
-    or `AsyncExitStack.pop_all` does.
+    or `AsyncExitStack.pop_all` does. `body` is the same block, if a loss cancels it.
     """
 
-    def __init__(self, name: str, give_up: Callable[[], object]) -> None:
+    def __init__(self, name: str, give_up: Callable[[], object], body: "Body | None" = None) -> None:
         self._name = name
         self._give_up = give_up
+        self._body = body
         self._generators = running_generators()
         self._consumer: asyncio.Task[Any] | None = None
         self._timer: asyncio.TimerHandle | None = None
@@ -62,19 +63,16 @@ class Abandonment:
 
     def _on_consumer_done(self, consumer: "asyncio.Task[Any]") -> None:
         if consumer.cancelled() and self._generators:
-            # If a loss has cancelled the consumer, nothing else tells the program why its task has ended.
-            log.warning(
-                "the task of %s was cancelled while its block was suspended in a generator; "
-                "giving it up unless another task continues that generator",
-                self._name,
-            )
+            if self._body and self._body.cancellation:  # Nothing else tells the program why its task has ended.
+                log.warning("the loss of %s has cancelled the consumer of the generator that held it", self._name)
             self._timer = consumer.get_loop().call_later(ABANDONMENT_DELAY, self._give_up_unless_resumed)
 
     def _give_up_unless_resumed(self) -> None:
         if successor := task_inside(self._generators):
             self._follow(successor)
-        else:
-            self._give_up()
+            return
+        log.warning("giving up %s, whose task was cancelled while its block was suspended in a generator", self._name)
+        self._give_up()
 
     def close(self) -> None:
         if self._consumer:
@@ -82,6 +80,7 @@ class Abandonment:
         if self._timer:
             self._timer.cancel()
         self._consumer = None
+        self._body = None
         self._generators = []
 
 
