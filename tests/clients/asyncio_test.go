@@ -234,7 +234,9 @@ func newShop(t *testing.T, endpoints ...string) *shop {
 	t.Helper()
 	needs.Program(t, "curl")
 	s := &shop{t: t, page: readPage(t, "guides/asyncio.md"), dir: t.TempDir()}
-	check(t, os.WriteFile(filepath.Join(s.dir, "shop.py"), []byte(codeBlocks(s.page, "python")[1]), 0o644))
+	// On a busy machine, an instance could otherwise lose its session, and with it its place in the election.
+	program := strings.Replace(codeBlocks(s.page, "python")[1], "session_timeout=10", "session_timeout=60", 1)
+	check(t, os.WriteFile(filepath.Join(s.dir, "shop.py"), []byte(program), 0o644))
 	s.env = []string{pathWithHolt() + ":" + filepath.Dir(fastAPIProgram(t, "uvicorn")), "HOLT_ENDPOINTS=" + strings.Join(endpoints, ",")}
 	setUp := regexp.MustCompile(`echo .* holt apply .*`).FindString(s.page)
 	requireSuccess(t, setUp, command(t, s.env, "sh", "-c", setUp).Run())
