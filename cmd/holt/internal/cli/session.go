@@ -89,7 +89,7 @@ func (f *OpenFlags) OpenSession(ctx context.Context, c *client.Client, timeout t
 	}
 	s, err := c.OpenNamedSession(ctx, f.defaultName, timeout)
 	if refusesSessionName(err) {
-		// Session names need cluster version 6, and a name that the user did not ask for must not stop the program.
+		// Session names need cluster version 7, and a name that the user did not ask for must not stop the program.
 		return c.OpenNamedSession(ctx, "", timeout)
 	}
 	return s, err

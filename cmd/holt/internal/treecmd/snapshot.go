@@ -210,8 +210,8 @@ type snapshotLsCmd struct {
 
 // Help returns the detailed description for --help.
 func (*snapshotLsCmd) Help() string {
-	return `The newest backup is last. CLUSTER is the lineage of the cluster that the backup comes from, which holt status shows for a
-running cluster. It is - for a backup from before cluster version 9, and for an encrypted one that was saved by hand.`
+	return `The backups are sorted by their time. CLUSTER is the lineage of the cluster that the backup comes from, which holt status
+shows for a running cluster. It is - for a backup from before cluster version 9, and for an encrypted one that was saved by hand.`
 }
 
 // listedBackup is one line of the output of snapshot ls --json.
