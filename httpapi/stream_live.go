@@ -18,9 +18,8 @@ const (
 	streamBatch = 32
 	// largeBytes is the size above which a block counts against MaxStreamBytes.
 	largeBytes = 16 << 10
-	// partRate is the minimum rate, in bytes per second, at which a client must accept one write, after a grace period of
-	// StreamWriteTimeout.
-	partRate = 1 << 20
+	// A client has at least StreamWriteTimeout to accept a block, and a second for every blockRate bytes of it.
+	blockRate = 1 << 20
 	// A client whose write has taken longer than slowWrite gets the time to read what it accepts next at slowestReader bytes per
 	// second, but at most maxReadingTime. See readerPace.
 	slowWrite      = time.Second
@@ -59,8 +58,9 @@ type stream struct {
 	heartbeatAt    time.Time // when the next bookmark is due
 	timer          *time.Timer
 
-	pace  readerPace
-	batch [streamBatch]*service.Message
+	pace     readerPace
+	deadline time.Time // of the latest write
+	batch    [streamBatch]*service.Message
 }
 
 // start chooses the stream's lifetime and starts its timer.

@@ -205,7 +205,7 @@ func (r pacedReader) Read(b []byte) (int, error) {
 }
 
 // A slow client receives a large value and the change after it. A client that stops in the middle of the value is cut off after
-// the write timeout, whatever the size of the value.
+// the write timeout and a second for each MiB.
 func TestALargeValueReachesASlowReader(t *testing.T) {
 	for name, query := range map[string]string{"message": "&since=0", "initial state": "&initial=true"} {
 		t.Run(name, func(t *testing.T) {
@@ -219,9 +219,13 @@ func TestALargeValueReachesASlowReader(t *testing.T) {
 				readUntil(t, stalled, "xxx")
 				synctest.Wait()
 				w.do("set /a small")
-				time.Sleep(httpapi.DefaultStreamWriteTimeout + 100*time.Millisecond)
+				time.Sleep(httpapi.DefaultStreamWriteTimeout + 900*time.Millisecond)
+				if n, _ := w.Hub.Streams(); n != 2 {
+					t.Errorf("%d streams remain before the value's time is up, want both", n)
+				}
+				time.Sleep(100 * time.Millisecond)
 				if n, _ := w.Hub.Streams(); n != 1 {
-					t.Errorf("%d streams remain after the write timeout, want only the one that is read", n)
+					t.Errorf("%d streams remain after the value's time, want only the one that is read", n)
 				}
 				if got := <-received; !strings.Contains(got, value) || !strings.Contains(got, "small") {
 					t.Errorf("the slow client received %d bytes, want the large value and then the small one", len(got))

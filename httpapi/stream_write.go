@@ -46,13 +46,13 @@ func (s *stream) write(b []byte) error {
 		}
 	}
 	s.req.claim.Count(0, len(b))
-	continues := false
-	for ; len(b) > flushBytes && !s.ending(); b, continues = b[flushBytes:], true {
-		if err := s.writePart(b[:flushBytes], continues); err != nil {
+	size, sent := len(b), 0
+	for ; size-sent > flushBytes && !s.ending(); sent += flushBytes {
+		if err := s.writePart(b[sent:sent+flushBytes], size, sent > 0); err != nil {
 			return err
 		}
 	}
-	return s.writePart(b, continues)
+	return s.writePart(b[sent:], size, sent > 0)
 }
 
 // readerPace estimates when a slow client can accept more. Its kernel takes hundreds of kilobytes at once, and then nothing until
@@ -91,15 +91,22 @@ func (p *readerPace) estimate(now time.Time, n int) time.Time {
 
 func readingTime(n int) time.Duration { return time.Duration(n) * time.Second / slowestReader }
 
-// writePart writes b under one deadline. continues is false for the first part of a block.
-func (s *stream) writePart(b []byte, continues bool) error {
+// writePart writes b, a part of a block of blockSize bytes, under one deadline. continues is false for the first part. A later
+// part never has an earlier deadline, so a client may spend all of the block's time on any part.
+func (s *stream) writePart(b []byte, blockSize int, continues bool) error {
 	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
 		ready := s.pace.readyAt(time.Now(), s.unflushed, continues)
 		if s.unflushed > 0 && s.sub != nil {
 			s.sub.Advanced(ready)
 		}
 		s.unflushed = 0
-		s.req.setWriteDeadline(ready.Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/partRate))
+		deadline := ready.Add(s.req.api.cfg.StreamWriteTimeout)
+		if !continues {
+			s.deadline = deadline.Add(time.Duration(blockSize) * time.Second / blockRate)
+		} else if deadline.After(s.deadline) {
+			s.deadline = deadline
+		}
+		s.req.setWriteDeadline(s.deadline)
 	}
 	s.unflushed += len(b)
 	_, err := s.req.ResponseWriter.Write(b)
