@@ -685,7 +685,7 @@ class Cancellations(AsyncCase):
             with self.assertRaises(error):
                 await anext(generator)
 
-    async def test_a_generator_that_asyncio_closes_is_reported_only_after_a_loss(self):
+    async def test_a_generator_that_is_closed_at_once_is_reported_only_after_a_loss(self):
         async def stream():
             async with self.subject.lock(self.path) as lock:
                 yield lock
@@ -695,12 +695,18 @@ class Cancellations(AsyncCase):
                 interrupt(lock)
                 await forever()
 
+        async def consume_and_close(interrupt):
+            async with contextlib.aclosing(stream()) as locks:
+                interrupt(await anext(locks))
+                await forever()
+
         with self.assertNoLogs("holt"):
             await asyncio.wait([asyncio.create_task(consume(lambda _: asyncio.current_task().cancel()))])
             await eventually(lambda: not self.sessions(), self.sessions)
-        with self.assertLogs("holt") as logs:
-            await asyncio.wait([asyncio.create_task(consume(lambda lock: self.client.delete(lock.path)))])
-        self.assertIn("has cancelled the consumer", "".join(logs.output))
+        for consumer in (consume, consume_and_close):
+            with self.assertLogs("holt") as logs:
+                await asyncio.wait([asyncio.create_task(consumer(lambda lock: self.client.delete(lock.path)))])
+            self.assertEqual("".join(logs.output).count("has cancelled the consumer"), 1, logs.output)
 
     async def test_a_hold_can_be_entered_in_one_task_and_left_in_another(self):
         async with contextlib.AsyncExitStack() as stack:

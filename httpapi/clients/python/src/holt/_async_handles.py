@@ -13,7 +13,7 @@ from ._async_interrupt import Abandonment, Body
 from ._async_threads import Call, OnEnd, Threads, Waiters, await_release, in_loop
 from ._async_znodes import AsyncTransaction, AsyncZnodes
 from ._errors import BadArguments, Closed
-from ._lifetime import PerProcess
+from ._lifetime import PerProcess, log
 from ._live import Live
 from ._lock import Lock
 from ._queue import Job
@@ -120,6 +120,9 @@ class _Hold:
     def _on_end(self) -> None:
         if self._body:
             self._body.cancel_if_lost()
+            if self._body.cancellation and self._abandonment and self._abandonment.is_suspended():
+                # The consumer gets no error that would tell it why it was cancelled.
+                log.warning("the loss of %s has cancelled the consumer of the generator that held it", self.path)
         self._lost.set()
 
     def _abandon(self) -> None:
@@ -153,6 +156,8 @@ class _Hold:
 
     async def _end(self, end: Callable[[], object], leaving: BaseException | None = None) -> None:
         """Gives up the hold. Only the first call has an effect, and only that call reports an error."""
+        if self._abandonment:
+            self._abandonment.close()
         if self._ending:
             await await_release(self._ending, leaving or Closed("the hold has been given up"))
             return
@@ -167,12 +172,10 @@ class _Hold:
             raise BadArguments(f"{self.path} has already been entered; each `async with` needs a call of its own")
         self._entered = True
         self._body = Body(self.path, lambda: not self._ending and not self.held)
-        self._abandonment = Abandonment(self.path, self._abandon, self._body)
+        self._abandonment = Abandonment(self.path, self._abandon)
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:
-        if self._abandonment:
-            self._abandonment.close()
         interrupted = self._body and self._body.leave(error)
         self._body = None
         await self._end(lambda: self._hold.__exit__(kind, error, traceback), error)

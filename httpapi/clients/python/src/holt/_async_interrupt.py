@@ -43,18 +43,21 @@ class Abandonment:
     """Calls `give_up` if a block is suspended in a generator whose consumer has ended cancelled, until `close`.
 
     Only the garbage collector would end such a block. Any other block may have been left to another task, as a fixture
-    or `AsyncExitStack.pop_all` does. `body` is the same block, if a loss cancels it.
+    or `AsyncExitStack.pop_all` does.
     """
 
-    def __init__(self, name: str, give_up: Callable[[], object], body: "Body | None" = None) -> None:
+    def __init__(self, name: str, give_up: Callable[[], object]) -> None:
         self._name = name
         self._give_up = give_up
-        self._body = body
         self._generators = running_generators()
         self._consumer: asyncio.Task[Any] | None = None
         self._timer: asyncio.TimerHandle | None = None
         if self._generators:
             self._follow(asyncio.current_task())
+
+    def is_suspended(self) -> bool:
+        """Reports whether the block is in a generator that has yielded, so that a cancellation would bypass it."""
+        return bool(self._generators) and not task_inside(self._generators[:1])
 
     def _follow(self, consumer: "asyncio.Task[Any] | None") -> None:
         self._consumer = consumer
@@ -63,8 +66,6 @@ class Abandonment:
 
     def _on_consumer_done(self, consumer: "asyncio.Task[Any]") -> None:
         if consumer.cancelled() and self._generators:
-            if self._body and self._body.cancellation:  # Nothing else tells the program why its task has ended.
-                log.warning("the loss of %s has cancelled the consumer of the generator that held it", self._name)
             self._timer = consumer.get_loop().call_later(ABANDONMENT_DELAY, self._give_up_unless_resumed)
 
     def _give_up_unless_resumed(self) -> None:
@@ -80,7 +81,6 @@ class Abandonment:
         if self._timer:
             self._timer.cancel()
         self._consumer = None
-        self._body = None
         self._generators = []
 
 
