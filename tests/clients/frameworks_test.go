@@ -34,13 +34,14 @@ func startPostgreSQL(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	unprivileged := func(name string, args ...string) *exec.Cmd {
-		cmd := command(t, nil, frameworkProgram(t, name), args...)
+		args = append([]string{frameworkProgram(t, name)}, args...)
+		if os.Geteuid() == 0 { // PostgreSQL refuses to run as root. In a namespace, it keeps its access to the checkout.
+			needs.Program(t, "unshare")
+			args = append([]string{"unshare", "--map-user=nobody"}, args...)
+		}
+		cmd := command(t, nil, args[0], args[1:]...)
 		cmd.Stderr = harness.NewLog(t, name)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // This also ends its children.
-		if os.Geteuid() == 0 {                                                   // PostgreSQL refuses to run as root. In a namespace, it keeps its access to the checkout.
-			const nobody = 65534
-			cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: []syscall.SysProcIDMap{{ContainerID: nobody, Size: 1}}}
-		}
 		return cmd
 	}
 	requireSuccess(t, "initdb", unprivileged("initdb", "--no-sync", "--username=postgres", "--auth=trust", dir).Run())
