@@ -107,6 +107,7 @@ type process struct {
 	attachment Attachment
 	exit       sync.Once     // disconnects it
 	dead       atomic.Bool   // set when it crashes
+	unheard    atomic.Bool   // set later in the crash, once nothing that it sends can arrive
 	closed     chan struct{} // closed once its goroutines have ended
 }
 
@@ -370,6 +371,7 @@ func (c *Cluster) crash(h *host) {
 func (c *Cluster) disconnect(p *process) {
 	p.dead.Store(true)
 	c.net.Kill(p.host.machine())
+	p.unheard.Store(true)
 	c.net.SetPaused(p.host.machine(), false)
 	p.host.disk.freeze()
 }
