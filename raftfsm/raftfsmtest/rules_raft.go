@@ -84,8 +84,8 @@ type raftObserver struct {
 	voteTerm  uint64          // the term of the vote that the member is storing
 }
 
-// check runs f with the record locked, unless a crash has taken the process off the network. Other members cannot see what it does
-// after that.
+// check runs f with the record locked, unless a crash has taken the process off the network. Its later actions cannot reach the other
+// members.
 func (o *raftObserver) check(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
