@@ -316,7 +316,8 @@ func TestALockWaiterKeepsItsPositionWhenItsMemberIsKilled(t *testing.T) {
 func TestAServerIsRegisteredOnlyWhileItsCheckPasses(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone").Start().Ready()
-	cmd := lockCommand(t, []string{m.URL}, "register", "/servers/one", "--data", "10.0.0.1:80", "--check", "[ -e well ]", "--check-every", "100ms", "--",
+	// The period is also the check's timeout, so it must let a shell start on a busy machine.
+	cmd := lockCommand(t, []string{m.URL}, "register", "/servers/one", "--data", "10.0.0.1:80", "--check", "[ -e well ]", "--check-every", "1s", "--",
 		"sh", "-c", "while [ ! -e end ]; do sleep 0.1; done")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

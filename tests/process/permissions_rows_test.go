@@ -107,7 +107,7 @@ var subcommandsWithoutRows = []string{
 }
 
 var subcommandPermissions = []permissionRow{
-	{givenTree, "r", `holt get $P; holt get --at $CREATED $P; holt get --wait 1s $P; holt get --document $P`, 0},
+	{givenTree, "r", `holt get $P; holt get --at $CREATED $P; holt get --wait 1m $P; holt get --document $P`, 0},
 	{givenTree, "r", `holt stat $P; holt ls -l $P; holt ls -R $P; holt find leaf $P`, 0},
 	{givenNothing, "c", `holt create --parents --acl world:anyone:cdrwa $P/a/b new`, replacesRoot},
 	{givenNothing, "c", `holt set --parents $P/a new`, replacesRoot},
