@@ -404,6 +404,36 @@ class Losses(AsyncCase):
             with self.subTest(work=work.__name__, place=name):
                 await self.assert_loses(body)
 
+    async def test_a_body_does_no_more_work_after_a_failed_cleanup_has_replaced_its_cancellation(self):
+        worked = []
+
+        async def body(lock):
+            with contextlib.suppress(ConnectionError):
+                try:
+                    lose(lock)
+                    await forever()
+                finally:
+                    raise ConnectionError("the rollback has failed")
+            await asyncio.sleep(0.5)  # The event loop runs its timers in order, so this holds at any speed.
+            worked.append(True)
+
+        await self.assert_loses(body)
+        self.assertFalse(worked)
+
+    async def test_a_cleanup_of_three_seconds_finishes(self):
+        cleaned = []
+
+        async def body(lock):
+            try:
+                lose(lock)
+                await forever()
+            finally:
+                await asyncio.sleep(3)
+                cleaned.append(True)
+
+        await self.assert_loses(body)
+        self.assertTrue(cleaned)
+
     async def test_the_cleanup_after_a_loss_is_not_cancelled(self):
         cleaned = []
 
