@@ -282,6 +282,27 @@ func TestNothingOfAUserRemainsAfterSigningOut(t *testing.T) {
 	wantNoTrace(p, "hunter2")
 }
 
+// The tabs of one user share a stream. Signing out in one of them leaves the others signed in and up to date.
+func TestOtherTabsStayLiveAfterOneSignsOut(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/one", "")
+	first := s.open("/app?open=/app", Options{})
+	first.Find("treeitem", "one")
+	second := first.Tab(first.URL(), Options{})
+	signInAs(second, "ann")
+	second.See("Live")
+	second.Find("treeitem", "one")
+
+	signOut(first, "ann")
+	first.See("This cluster requires a login")
+	s.put("/app/later", "")
+	second.Find("treeitem", "later")
+	second.See("Live")
+	wantNoTrace(first, "later")
+}
+
 // A page that returns from the browser's back/forward cache is signed out if a later page of its tab has signed out. The
 // test sends the event itself, because a browser may evict a page from that cache at any time.
 func TestARestoredPageTakesTheLoginOfItsTab(t *testing.T) {

@@ -65,6 +65,28 @@ test("the second click of a double click and a held key apply nothing, but a sec
   }
 })
 
+test("typing withdraws the plan at once, but makes a new one only after a pause", async (t) => {
+  page(t, () => {})
+  const clock = new Clock(t)
+  let text = ""
+  const previewed = []
+  async function make() {
+    previewed.push(text)
+    return { content: text, value: text }
+  }
+  const preview = new Preview(make, () => [text])
+  await preview.refresh()
+  for (const key of "/app") {
+    text += key
+    preview.followInputs()
+    assert.equal(preview.value, undefined)
+    clock.pass(100)
+  }
+  clock.pass(1000)
+  await settle()
+  assert.deepEqual([previewed, preview.value], [["", "/app"], "/app"])
+})
+
 /** Returns a page whose toasts are listed while they are open, and a function that writes as an action. */
 function pageWithToasts(t, respond) {
   const p = page(t, respond)
