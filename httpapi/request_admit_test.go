@@ -301,6 +301,32 @@ func TestWhichRequestsAnExhaustedPoolRejects(t *testing.T) {
 	})
 }
 
+// A write whose user is removed while it waits for room in the backlog is rejected. The write of another user, which waits
+// just as long, is applied.
+func TestALoginIsCheckedAfterTheWaitForWriteAdmission(t *testing.T) {
+	withClients(t, withAccounts, func(c *testClients) {
+		for _, user := range []string{"ann", "bob"} {
+			c.do(operator, "PUT /v1/users/"+user+basic("root")+jsonBody+`{"password":"`+user+`"}`).is(201)
+		}
+		release := c.exhaust(limits.SmallWrites)
+		revoked := c.flood(modest, 1, "PUT /v1/znodes/ann"+basic("ann"))[0]
+		valid := c.flood(modest, 1, "PUT /v1/znodes/bob"+basic("bob"))[0]
+		if waiting := c.usage(limits.SmallWrites).Waiting; waiting != 2 {
+			t.Errorf("%d writes are waiting for admission, want 2", waiting)
+		}
+		// The removal is proposed directly, because a request would wait for admission too.
+		root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+		remove := znode.AccountChange{Action: znode.RemoveUser, User: "ann"}
+		if res, err := c.Propose(t.Context(), &znode.Txn{Who: root, Ops: []znode.Op{remove.Op()}}); err != nil || res.Code != znode.OK {
+			t.Errorf("removing the user = %v, %v; want success", res, err)
+		}
+		release()
+		revoked.wait().fails(401, wire.AuthFailed)
+		valid.wait().is(201)
+		c.do(operator, "GET /v1/znodes/ann").fails(404, wire.NoNode)
+	})
+}
+
 // A request that waits for its client or for a lock holds only the resources that it still needs.
 func TestWaitingRequestsReturnWhatTheyNoLongerNeed(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
