@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"holt/httpapi/wire"
 	"holt/raftfsm"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/raftfsmtest"
@@ -52,19 +54,8 @@ func TestARevokedLoginAchievesNothingOnAMemberThatIsBehind(t *testing.T) {
 			c.Isolate(follower)
 			time.AfterFunc(faultTime, c.Heal)
 		},
-		"paused": func(c *testCluster, follower int, _ *slowApply) { c.Pause(follower, faultTime) },
-		// The member falls behind, but makes enough progress to stay healthy.
-		"slow to apply": func(c *testCluster, follower int, apply *slowApply) {
-			const perEntry = 1500 * time.Millisecond
-			apply[follower].Store(int64(perEntry))
-			for at := perEntry / 2; at < faultTime; at += perEntry {
-				time.AfterFunc(at, func() { apply[follower].Store(int64(perEntry)) })
-			}
-			for range faultTime / perEntry {
-				must(c.members[c.Leader()].service.Write(c.t.Context(), c.superuser(), "", znode.PutOp(znode.MustPath("/earlier"), "")))
-				time.Sleep(100 * time.Millisecond)
-			}
-		},
+		"paused":        func(c *testCluster, follower int, _ *slowApply) { c.Pause(follower, faultTime) },
+		"slow to apply": func(c *testCluster, follower int, apply *slowApply) { c.fallBehind(follower, apply, faultTime) },
 	}
 	for faultName, fault := range faults {
 		for loginName, login := range revokedLogins {
@@ -78,6 +69,19 @@ func TestARevokedLoginAchievesNothingOnAMemberThatIsBehind(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// fallBehind makes a follower lag for about d. It still makes enough progress to stay healthy.
+func (c *testCluster) fallBehind(follower int, apply *slowApply, d time.Duration) {
+	const perEntry = 1500 * time.Millisecond
+	apply[follower].Store(int64(perEntry))
+	for at := perEntry / 2; at < d; at += perEntry {
+		time.AfterFunc(at, func() { apply[follower].Store(int64(perEntry)) })
+	}
+	for range d / perEntry {
+		must(c.members[c.Leader()].service.Write(c.t.Context(), c.superuser(), "", znode.PutOp(znode.MustPath("/earlier"), "")))
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
@@ -189,4 +193,88 @@ func TestOnlyAMemberThatIsBehindConfirmsALogin(t *testing.T) {
 			t.Errorf("Write() on the member that is cut off = %v, want a refusal", err)
 		}
 	})
+}
+
+// withStaleFollower runs a scenario on a cluster in which a follower may have missed a revocation. prepare runs before the
+// fault, and returns the part that runs during it. That part must cause no read from the leader.
+func withStaleFollower(t *testing.T, isCutOff bool, prepare func(c *testCluster, follower int) (during func())) {
+	var reads atomic.Int64
+	var apply slowApply
+	s := apply.setup()
+	s.logsErrors = true
+	s.service = func(c *service.Config) { c.Reader = countedReader{c.Reader.(*raftfsm.Node), &reads} }
+	withNewestVersion(t, s, func(t *testing.T, c *testCluster) {
+		follower := c.Followers()[0]
+		during := prepare(c, follower)
+		c.Converge()
+		const faultTime = revocationDelay + 3*time.Second
+		if isCutOff {
+			c.Isolate(follower)
+		} else {
+			c.fallBehind(follower, &apply, faultTime)
+		}
+		time.Sleep(revocationDelay)
+		want(t, "the follower has a recent state", c.Node(follower).HasRecentState(), false)
+		before := reads.Load()
+		during()
+		want(t, "reads from the leader", reads.Load()-before, 0)
+		time.Sleep(faultTime) // The delayed apply must end before the cluster stops.
+	})
+}
+
+// An anonymous caller has no login to revoke, so a member that is cut off or behind does not catch up before it proposes
+// the caller's write.
+func TestAnAnonymousWriteNeedsNoCheckForRevocations(t *testing.T) {
+	for name, isCutOff := range map[string]bool{"cut off": true, "behind": false} {
+		t.Run(name, func(t *testing.T) {
+			withStaleFollower(t, isCutOff, func(c *testCluster, follower int) func() {
+				return func() {
+					_, err := c.members[follower].service.Write(c.t.Context(), &service.Caller{}, "", znode.PutOp(znode.MustPath("/a"), ""))
+					want(c.t, "the write failed", err != nil, isCutOff)
+				}
+			})
+		})
+	}
+}
+
+// A member that is behind renews a session without catching up first, even if the caller's login could have been revoked. A
+// member that is cut off cannot renew it, but does not try to catch up either.
+func TestARenewalDoesNotWaitForTheCheckForRevocations(t *testing.T) {
+	for name, isCutOff := range map[string]bool{"cut off": true, "behind": false} {
+		t.Run(name, func(t *testing.T) {
+			withStaleFollower(t, isCutOff, func(c *testCluster, follower int) func() {
+				t, leader := c.t, c.members[c.Leader()].service
+				must(leader.SetUser(t.Context(), c.superuser(), "ann", service.UserUpdate{}))
+				token := must(leader.CreateToken(t.Context(), c.superuser(), "ann", "", 0))
+				c.Converge()
+				web := c.httpClient(follower)
+				post := func(target, body string) *httptest.ResponseRecorder {
+					r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost"+target, strings.NewReader(body))
+					r.SetBasicAuth("ann", token.Secret)
+					w := httptest.NewRecorder()
+					web.handler.ServeHTTP(w, r)
+					return w
+				}
+				var session wire.SessionOpened
+				opened := post("/v1/sessions?timeout=30s", "")
+				if err := json.Unmarshal(opened.Body.Bytes(), &session); err != nil || opened.Code != http.StatusCreated {
+					t.Fatalf("POST /v1/sessions = %d %s, want a session", opened.Code, opened.Body)
+				}
+				return func() {
+					for _, request := range []struct{ target, body string }{
+						{"/v1/sessions/" + session.ID + "/keepalive", ""},
+						{"/v1/keepalive", `["` + session.ID + `"]`},
+					} {
+						w := post(request.target, request.body)
+						if isCutOff {
+							want(t, "the status of POST "+request.target, w.Code, http.StatusServiceUnavailable)
+						} else if !strings.Contains(w.Body.String(), `"expires_in_ms"`) {
+							t.Errorf("POST %s = %d %s, want a renewed lease", request.target, w.Code, w.Body)
+						}
+					}
+					want(t, "the follower has caught up", c.Node(follower).HasRecentState(), false)
+				}
+			})
+		})
+	}
 }
