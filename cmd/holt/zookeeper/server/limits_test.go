@@ -190,7 +190,8 @@ func TestAFullDiskRejectsOnlyTheWritesThatGrow(t *testing.T) {
 }
 
 // The clients of a lost member arrive at one whose connections are used up. It takes at least as many of them as it has places on
-// probation, but still accepts the connection of a probe from the same address, and a light client.
+// probation, but still accepts the connection of a probe from the same address, and a light client. No session is lost: the
+// clients that it turns away resume theirs on another member.
 func TestResumedSessionsLeaveRoomForProbes(t *testing.T) {
 	const maxConnections, onProbation = 192, 12
 	small := threeMembers
@@ -203,19 +204,33 @@ func TestResumedSessionsLeaveRoomForProbes(t *testing.T) {
 		for range cluster.members[0].service.Limits().Limit(limits.Connections) {
 			cluster.connect(0)
 		}
-		resumed := 0
+		var resumed, refused []*client
 		for _, c := range moving {
-			if handshake(t, cluster.dial(0), c) != nil {
-				resumed++
+			c.conn.Close()
+			if next := handshake(t, cluster.dial(0), c); next != nil {
+				want(t, "the session that was resumed beyond the limit", next.session, c.session)
+				resumed = append(resumed, next)
+			} else {
+				refused = append(refused, c)
 			}
 		}
-		if resumed < onProbation {
-			t.Errorf("%d sessions were resumed beyond the limit, want at least %d", resumed, onProbation)
+		if len(resumed) < onProbation || len(refused) == 0 {
+			t.Errorf("%d of %d sessions were resumed beyond the limit, want at least %d but not all", len(resumed), len(moving), onProbation)
 		}
 		probe := cluster.dial(0)
 		probe.Write([]byte("ruok"))
 		response, _ := io.ReadAll(probe)
 		want(t, "the response to ruok", string(response), "imok")
 		cluster.connectOver(cluster.dialFrom("192.0.2.2", 0)).ok(get("/"))
+
+		for _, c := range refused {
+			next := mustHandshake(t, cluster.dial(2), c)
+			want(t, "the session that was resumed on another member", next.session, c.session)
+			resumed = append(resumed, next)
+		}
+		time.Sleep(2 * testTimeout) // A session that is no longer renewed would expire.
+		for _, c := range resumed {
+			c.ok(get("/"))
+		}
 	})
 }
