@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/r3labs/sse/v2"
 )
 
 // UseNetwork puts the built-in connections of a new client on a simulated network.
@@ -16,4 +18,9 @@ func SimulatePause(s *Session, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deadline = s.deadline.Add(-d)
+}
+
+// NewReadAhead returns the function with which a connection passes its events to out.
+func NewReadAhead(out chan<- *sse.Event) (add func(*sse.Event)) {
+	return (&readAhead{out: out}).add
 }

@@ -8,9 +8,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/r3labs/sse/v2"
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
@@ -478,6 +481,35 @@ func TestASlowCallerGetsTheWholeState(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A connection reads at most 256 MiB of a state ahead of its caller. Beyond that, it reads one message for each that the
+// caller takes.
+func TestTheReadAheadOfAStateIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fitting, total = 256, 300
+		data := make([]byte, 1<<20) // All messages share it.
+		events := make(chan *sse.Event)
+		var added atomic.Int64
+		go func() {
+			defer close(events)
+			add := client.NewReadAhead(events)
+			for range total {
+				add(&sse.Event{Event: []byte(client.State), Data: data})
+				added.Add(1)
+			}
+			add(&sse.Event{Event: []byte(client.Open)})
+		}()
+		for taken := range int64(3) {
+			synctest.Wait()
+			if ahead := added.Load() - taken; ahead != fitting {
+				t.Errorf("after the caller has taken %d messages, %d MiB are read ahead, want %d", taken, ahead, fitting)
+			}
+			<-events
+		}
+		for range events {
+		}
+	})
 }
 
 // A caller that cancels its watch gets no more of the state that has been read ahead.
