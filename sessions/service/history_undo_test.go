@@ -186,6 +186,46 @@ func TestUndoIsExactOrSaysThatItIsNot(t *testing.T) {
 	}
 }
 
+// A full history evicts its oldest versions, so a recent transaction can still be undone exactly, even if its subtree has
+// forgotten both values and children.
+func TestARecentWriteCanBeUndoneWithAFullHistory(t *testing.T) {
+	const budget = 64 << 10
+	root := znode.MustPath("/a")
+	for _, withoutEvents := range []bool{false, true} {
+		s := newUndoScene(t, budget)
+		s.withoutEvents = withoutEvents
+		value := strings.Repeat("x", 400)
+		churn := func(parent string, n int) {
+			for i := range n {
+				s.play(fmt.Sprintf("%s/kept%d=%s %[1]s/gone%[2]d=%[3]s", parent, i, value), fmt.Sprintf("%s/kept%d= %[1]s/gone%[2]d", parent, i))
+			}
+		}
+		s.play("/a/changed=first /a/deleted/child=old /a/replaced=old", "/a/changed=old")
+		early := s.State().Zxid
+		churn("/a", 200)
+		if _, err := s.undo(RevertRequest{Path: root, Transaction: early, Recursive: true}); err == nil || ErrorOf(err).Code != HistoryExpired {
+			t.Fatalf("the undo of an early write returned %v, want %s from a full history", err, HistoryExpired)
+		}
+
+		want := s.model()
+		s.play("/a/changed=new /a/deleted /a/replaced /a/replaced=new /a/created/child=new")
+		recent := s.State().Zxid
+		churn("/other", 5)
+		plan, err := s.undo(RevertRequest{Path: root, Transaction: recent, Recursive: true})
+		if err != nil || len(plan.Skipped) > 0 {
+			t.Fatalf("the undo (without events: %t) returned %+v, %v, want a plan that skips nothing", withoutEvents, plan, err)
+		}
+		got := s.model()
+		for _, znodes := range []map[znode.Path]modelZnode{got, want} {
+			for path := range znodes {
+				if root.Covers(path) && got[path] != want[path] {
+					t.Errorf("after the undo (without events: %t), %s is %+v, want %+v", withoutEvents, path, got[path], want[path])
+				}
+			}
+		}
+	}
+}
+
 func TestUndoKeepsRestoredItemsBelowTheCounter(t *testing.T) {
 	const items = "/q/n-0000000005=a /q/n-0000000007=b"
 	for name, tt := range map[string]struct {
