@@ -1,10 +1,12 @@
 package kubelet
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"holt/tests/harness"
 	"holt/tests/tier"
 )
 
@@ -94,4 +96,46 @@ func TestTheHookOfAnAbandonedUpgradeRemovesNoMember(t *testing.T) {
 		})
 		c.wantMembers(three, "")
 	})
+}
+
+// A release with the previous chart and image is upgraded and rolled back by the steps in docs/reference/releases.md. It
+// keeps its members, and no write fails.
+func TestThePreviousChartIsUpgradedAndRolledBackTo(t *testing.T) {
+	tier.Long(t)
+	onNodeWithImages(t, true, func(node *cluster) {
+		c := newControlPlane(node)
+		chart := filepath.Join(c.dir, "previous.tgz")
+		c.run("git", "-C", c.root, "archive", "--prefix=holt/", "-o", chart, harness.PreviousCommit+":cmd/holt/dist/helm/holt")
+		c.helm("", "install", "holt", chart, "--set=image.repository=holt,image.tag=previous,replicas=3")
+		c.awaitImage(previousImage)
+		finishWriter := c.startWriter()
+
+		c.deleteHooks()
+		c.helmUpgrade("image.tag=current,replicas=3", "")
+		c.awaitImage("holt:current")
+
+		c.deleteHooks()
+		c.helm("", "rollback", "holt", "1")
+		c.awaitImage(previousImage)
+		finishWriter()
+	})
+}
+
+// deleteHooks does the work of "kubectl delete job holt-resize holt-rollback --ignore-not-found".
+func (c *controlPlane) deleteHooks() {
+	for _, name := range []string{"holt-resize", "holt-rollback"} {
+		c.kube.Must("DELETE", "/apis/batch/v1/namespaces/"+namespace+"/jobs?propagationPolicy=Background&fieldSelector=metadata.name="+name, "")
+	}
+}
+
+// awaitImage waits for the rollout of three pods, and checks that they are voters and run the image.
+func (c *controlPlane) awaitImage(image string) {
+	c.t.Helper()
+	c.awaitRollout(3)
+	c.wantMembers(three, "")
+	for name, p := range c.pods {
+		if got := p.container().Image; got != image {
+			c.t.Fatalf("%s runs the image %s, want %s", name, got, image)
+		}
+	}
 }

@@ -22,6 +22,9 @@ import (
 const (
 	// binaryVariable passes the holt executable to the copy of the test that runs inside the node's namespaces.
 	binaryVariable = "KUBELET_TEST_BINARY"
+	// previousVariable does the same for the executable of the previous release, which is that of previousImage.
+	previousVariable = "KUBELET_TEST_PREVIOUS"
+	previousImage    = "holt:previous"
 	// nodeIP is the address of the node's bridge, where the Service and MinIO listen. The pods have no other network.
 	nodeIP = "10.56.0.1"
 	// testTime limits a whole test, and stepTime limits each wait in it.
@@ -33,7 +36,10 @@ func TestMain(m *testing.M) { os.Exit(needs.Main(m)) }
 
 // onNode runs the test again in new network, PID and mount namespaces, and calls scenario there. All pods, mounts and
 // network devices disappear with that process.
-func onNode(t *testing.T, scenario func(*cluster)) {
+func onNode(t *testing.T, scenario func(*cluster)) { onNodeWithImages(t, false, scenario) }
+
+// onNodeWithImages is like onNode. If previous is true, pods whose image is previousImage run the previous release.
+func onNodeWithImages(t *testing.T, previous bool, scenario func(*cluster)) {
 	root, err := harness.FindRoot()
 	check(t, err)
 	if binary := os.Getenv(binaryVariable); binary != "" {
@@ -48,6 +54,13 @@ func onNode(t *testing.T, scenario func(*cluster)) {
 	bin, err := harness.Build()
 	check(t, err)
 	t.Cleanup(func() { check(t, bin.Close()) })
+	variables := fmt.Sprintf("%s=%q", binaryVariable, bin.Path)
+	if previous { // The node has no network from which to download modules.
+		old, err := harness.BuildPrevious()
+		check(t, err)
+		t.Cleanup(func() { check(t, old.Close()) })
+		variables += fmt.Sprintf(" %s=%q", previousVariable, old.Path)
+	}
 	self, err := os.Executable()
 	check(t, err)
 	dir := t.TempDir()
@@ -55,7 +68,7 @@ func onNode(t *testing.T, scenario func(*cluster)) {
 	script := fmt.Sprintf(`set -e
 ip link add node type bridge; ip link set node address 02:00:00:00:00:01; ip address add %s/16 dev node; ip link set node up
 mount --bind %q/hosts /etc/hosts
-HOLT_TEST_LONG=1 TMPDIR=%[2]q %s=%q %q -test.v -test.run='^%s$'`, nodeIP, dir, binaryVariable, bin.Path, self, t.Name())
+HOLT_TEST_LONG=1 TMPDIR=%[2]q %s %q -test.v -test.run='^%s$'`, nodeIP, dir, variables, self, t.Name())
 	var log harness.Log
 	status := bin.Shell(t, &log, root+"/tests/kubelet", script).Exit(testTime)
 	t.Log(log.String())

@@ -87,11 +87,15 @@ func (c *cluster) containerScript(p *pod) string {
 	writeFile(c.t, root+"/holt", "", 0o755)
 	writeFile(c.t, root+"/etc/resolv.conf", "nameserver 127.0.0.1\n", 0o644)
 	check(c.t, os.Symlink("/dns/hosts", root+"/etc/hosts"))
+	binary := c.bin.Path
+	if p.container().Image == previousImage {
+		binary = os.Getenv(previousVariable)
+	}
 	lines := []string{
 		"cat", // waits for the network device
 		"ip link set lo up; ip address add " + p.ip + "/16 dev eth0; ip link set eth0 up",
 		"mount --make-rprivate /; mount --bind -o ro " + quote(root) + " " + quote(root),
-		"mount --bind -o ro " + quote(c.bin.Path) + " " + quote(root+"/holt"),
+		"mount --bind -o ro " + quote(binary) + " " + quote(root+"/holt"),
 	}
 	mount := func(options, from, to string) {
 		check(c.t, os.MkdirAll(root+to, 0o755))
