@@ -179,6 +179,25 @@ func TestOnlySomeValuesRestartTheMembers(t *testing.T) {
 	}
 }
 
+// Neither Helm nor Kubernetes deletes a hook that has failed, so its log can be read until the hook runs again.
+func TestAFailedHookKeepsItsLog(t *testing.T) {
+	t.Parallel()
+	all := render(t, "holt", productionValues, everyValue)
+	for _, id := range []string{"Job/holt-resize", "Job/holt-access", "Pod/holt-doctor"} {
+		hook := all.get(t, id)
+		if policy := hook.text("metadata annotations helm.sh/hook-delete-policy"); strings.Contains(policy, "hook-failed") {
+			t.Errorf("%s has the delete policy %q, want one without hook-failed", id, policy)
+		}
+		if ttl := hook.text("spec ttlSecondsAfterFinished"); ttl != "" {
+			t.Errorf("%s has ttlSecondsAfterFinished = %s, want none", id, ttl)
+		}
+		// With OnFailure, Kubernetes deletes the pod when its Job reaches the backoff limit.
+		if policy := hook.pod().text("spec restartPolicy"); policy != "Never" {
+			t.Errorf("%s has the restart policy %q, want Never", id, policy)
+		}
+	}
+}
+
 // The four generated secrets appear in no object other than their Secret. With auth.existingSecret, the chart renders the
 // same output each time.
 func TestSecretsAppearOnlyInSecrets(t *testing.T) {
