@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/raftfsm/znode"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/testutil"
@@ -148,6 +150,30 @@ func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	upgradeAndGoBack(t, startPreviousRelease, newestVersion)
+}
+
+// The command and a member of the previous release import this release's export, and still tell null from empty data.
+func TestThePreviousReleaseImportsAnExportWithNullData(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	c := startPreviousRelease(t, harness.Env{})
+	source := bin.NewCluster(t, 1, harness.Env{"HOLT_SUPER": rootDigest}).Start().Members[0]
+	const stat = `"stat":{"version":3,"czxid":5,"mzxid":9,"ctime":1,"mtime":2}`
+	c.mustSend(source, "PUT", "/v1/tree/app?preserve=true", `{"path":"/app","mode":"persistent","data":"",`+stat+"}\n"+
+		`{"path":"/app/null","mode":"persistent","data":"","null":true,`+stat+"}\n")
+
+	o := newOnCall(t, c.Leader())
+	o.must("holt export /app -o app.ndjson --endpoints=" + source.URL)
+	o.must(fmt.Sprintf("%q import /app --preserve -i app.ndjson", c.previous.Path))
+	o.must("holt snapshot save imported.snapshot")
+	imported := readBackup(t, filepath.Join(o.dir, "imported.snapshot"))
+	for path, wantNull := range map[string]bool{"/app": false, "/app/null": true} {
+		if n := imported.Tree.Get(znode.MustPath(path)); n == nil {
+			t.Errorf("after the import, %s is missing", path)
+		} else if n.Null() != wantNull {
+			t.Errorf("after the import, %s has null data: %t, want %t", path, n.Null(), wantNull)
+		}
+	}
 }
 
 // Leadership is transferred back and forth between this release and the previous one, while writes through every member
