@@ -436,6 +436,27 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 	}
 }
 
+// A scheduled backup that would leave less than HOLT_DISK_RESERVE free fails, and writes no file.
+func TestAScheduledBackupKeepsTheDiskReserve(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	if _, err := m.Client().Put(t.Context(), "/a", nil, client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	m.Env["HOLT_BACKUP_DIR"] = dir
+	m.Env["HOLT_BACKUP_EVERY"] = "1s"
+	m.Env["HOLT_DISK_RESERVE"] = fmt.Sprint(int64(1) << 60) // more than any disk has
+	m.Restart().Listening()
+	harness.Eventually(t, harness.SettleTime, "the member has attempted a backup", func() bool {
+		return m.Log.Has("the backup and HOLT_DISK_RESERVE need") || m.Log.Has("wrote a backup")
+	})
+	if files, err := filepath.Glob(filepath.Join(dir, "*.snapshot")); err != nil || len(files) > 0 {
+		t.Errorf("listing the backups returned %v, %v, want none", files, err)
+	}
+}
+
 // A member that already has data starts even if it cannot create HOLT_BACKUP_DIR, and holt doctor reports that its
 // backups fail. Once the directory can be created, the finding clears and the member writes a backup.
 func TestAMemberWithDataStartsWithoutItsBackupDirectory(t *testing.T) {
