@@ -79,6 +79,19 @@ func TestAMemberSyncsItsFilesBeforeItAcknowledgesOrVotes(t *testing.T) {
 	})
 }
 
+// holt snapshot save syncs the directory after it has renamed the file into place, and fails if that sync does.
+func TestSavingAFileSyncsItsDirectory(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	needs.Program(t, "strace")
+	m := bin.NewMember(t, "a").Start().Ready()
+	o := newOperator(t, harness.Env{"HOLT_ENDPOINTS": m.URL})
+	// With -P, only the calls on the directory itself fail.
+	const failSyncs = `strace -f -qq -o /dev/null -P "$(pwd -P)" -e trace=fsync,fdatasync -e inject=fsync,fdatasync:error=EIO `
+	o.wantFailure(failSyncs+"holt snapshot save saved.snapshot", "input/output error")
+	o.must("holt snapshot verify saved.snapshot") // The file would be missing if the sync had preceded the rename.
+}
+
 // failAt runs a member in which each thread's system call fails from its at-th use on, and checks the exit and the
 // restart.
 func failAt(t *testing.T, call string, at int) {
