@@ -43,11 +43,12 @@ If several members survive, choose the one with the highest last term, and among
 --yes, this subcommand prints both. Make a copy of the data directory before you use --yes.
 
 If the voters were wiped, this member may hold the last copy of the old data. To export it, recover a copy of the data
-directory, start the member on that copy without HOLT_JOIN and HOLT_VOTER, and run 'holt export' against it.
+directory, start the member on that copy as in step 1 below, and run 'holt export' against it.
 
 After the recovery:
 
-  1. Start the member with its previous variables, but without HOLT_JOIN. HOLT_CLUSTER is ignored.
+  1. Start the member with its previous variables, but without HOLT_JOIN, HOLT_REPLACE and HOLT_VOTER.
+     HOLT_CLUSTER is ignored.
   2. Move the data directories of all other members aside, including new ones. The recovered cluster rejects them, but
      enough of them together would continue as another cluster.
   3. Start each other member with an empty data directory, with this member's URL in HOLT_JOIN, and without
