@@ -16,6 +16,7 @@ from unittest import mock
 
 import holt
 import test_client
+from holt._async_interrupt import ABANDONMENT_DELAY
 from test_client import LONG_SESSION, Case, forward, lose
 
 try:
@@ -737,6 +738,59 @@ class Cancellations(AsyncCase):
             with self.assertLogs("holt") as logs:
                 await asyncio.wait([asyncio.create_task(consumer(lambda lock: self.client.delete(lock.path)))])
             self.assertEqual("".join(logs.output).count("has cancelled the consumer"), 1, logs.output)
+
+    async def test_holds_in_generators_do_not_each_examine_all_tasks(self):
+        async def stream(session):
+            async with session.lock(self.path, shared=True) as lock:
+                yield lock
+
+        async def consume(generator):
+            locks.append(await anext(generator))
+            await forever()
+
+        async with self.subject.session() as session:
+            locks = []
+            generators = [stream(session) for _ in range(20)]
+            consumers = [asyncio.create_task(consume(generator)) for generator in generators]
+            await eventually(lambda: len(locks) == len(generators))
+            with mock.patch("asyncio.all_tasks", wraps=asyncio.all_tasks) as scan, self.assertLogs("holt") as logs:
+                lose(locks[0])
+                await asyncio.wait(consumers)
+                await asyncio.sleep(0)
+                time.sleep(ABANDONMENT_DELAY)  # All timers are then due in the same iteration.
+                await eventually(lambda: "".join(logs.output).count("giving up") == len(generators))
+            self.assertLess(scan.call_count, len(generators) / 2)
+            for generator in generators:
+                await generator.aclose()
+
+    async def test_a_long_chain_of_tasks_does_not_hide_a_loss(self):
+        async def stream():
+            async with self.subject.lock(self.path) as lock:
+                yield lock
+
+        async def follow(previous):
+            await previous
+
+        async def consume():
+            async for lock in stream():
+                entered.set_result(lock)
+                await forever()
+
+        chain = [asyncio.Future()]
+        for _ in range(sys.getrecursionlimit()):
+            chain.append(asyncio.create_task(follow(chain[-1])))
+        entered = asyncio.Future()
+        consumer = asyncio.create_task(consume())
+        lock = await entered
+        lost = lock.lost
+        try:
+            with self.assertLogs("holt"):
+                lose(lock)
+                await asyncio.wait([consumer])
+            self.assertTrue(lost.is_set())
+        finally:
+            chain[0].set_result(None)
+            await chain[-1]
 
     async def test_a_hold_can_be_entered_in_one_task_and_left_in_another(self):
         async with contextlib.AsyncExitStack() as stack:

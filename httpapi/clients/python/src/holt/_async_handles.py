@@ -120,7 +120,7 @@ class _Hold:
     def _on_end(self) -> None:
         if self._body:
             self._body.cancel_if_lost()
-            if self._body.cancellation and self._abandonment and self._abandonment.is_suspended():
+            if self._body.cancellation and self._abandonment and self._abandonment.is_bypassed_by(self._body.task):
                 # The consumer gets no error that would tell it why it was cancelled.
                 log.warning("the loss of %s has cancelled the consumer of the generator that held it", self.path)
         self._lost.set()

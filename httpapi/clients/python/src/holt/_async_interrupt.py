@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ._async_tasks import (
+    awaited_generators,
     cancel_unstarted_waits,
     cancel_workers_again,
     is_being_cancelled,
@@ -55,9 +56,9 @@ class Abandonment:
         if self._generators:
             self._follow(asyncio.current_task())
 
-    def is_suspended(self) -> bool:
-        """Reports whether the block is in a generator that has yielded, so that a cancellation would bypass it."""
-        return bool(self._generators) and not task_inside(self._generators[:1])
+    def is_bypassed_by(self, task: "asyncio.Task[Any]") -> bool:
+        """Reports whether the block is in a generator that the cancellation of a task does not reach."""
+        return bool(self._generators) and self._generators[0] not in awaited_generators(task)
 
     def _follow(self, consumer: "asyncio.Task[Any] | None") -> None:
         self._consumer = consumer

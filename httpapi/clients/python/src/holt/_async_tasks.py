@@ -19,6 +19,7 @@ from ._lifetime import log
 _WRAPPERS = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
 
 _examined: set[type] = set()
+_readers: dict[asyncio.AbstractEventLoop, dict[FrameType, "asyncio.Task[Any]"]] = {}  # See task_inside.
 
 
 def warn_of_missing_attributes(task: "asyncio.Task[Any]") -> None:
@@ -44,18 +45,25 @@ def warn_of_missing_attributes(task: "asyncio.Task[Any]") -> None:
 
 def _awaited(awaitable: Any) -> Iterator[Any]:
     """Yields an awaitable and all the coroutines, generators and futures that its cancellation would reach."""
-    yield awaitable
+    pending = [awaitable]  # A chain of tasks can be longer than the limit on recursion.
+    seen = set()
+    while pending:
+        each = pending.pop()
+        if each is not None and id(each) not in seen:  # Two tasks can await each other.
+            seen.add(id(each))
+            yield each
+            pending.extend(reversed(_directly_awaited(each)))
+
+
+def _directly_awaited(awaitable: Any) -> list[Any]:
+    """Returns what an awaitable is waiting for. The list may contain None."""
     if hasattr(awaitable, "get_coro"):
-        inner = [awaitable.get_coro(), getattr(awaitable, "_fut_waiter", None)]
-    elif asyncio.isfuture(awaitable):
-        inner = [child for child in getattr(awaitable, "_children", ()) if not child.done()]  # Those of a gather.
-    elif type(awaitable).__name__ in _WRAPPERS:
-        inner = gc.get_referents(awaitable)
-    else:
-        inner = [getattr(awaitable, name, None) for name in ("cr_await", "gi_yieldfrom", "ag_await")]
-    for each in inner:
-        if each is not None:
-            yield from _awaited(each)
+        return [awaitable.get_coro(), getattr(awaitable, "_fut_waiter", None)]
+    if asyncio.isfuture(awaitable):
+        return [child for child in getattr(awaitable, "_children", ()) if not child.done()]  # Those of a gather.
+    if type(awaitable).__name__ in _WRAPPERS:
+        return gc.get_referents(awaitable)
+    return [getattr(awaitable, name, None) for name in ("cr_await", "gi_yieldfrom", "ag_await")]
 
 
 def running_generators() -> list[FrameType]:
@@ -69,12 +77,22 @@ def running_generators() -> list[FrameType]:
     return found
 
 
+def awaited_generators(awaitable: Any) -> list[FrameType]:
+    """Returns the frames of the async generators that the cancellation of an awaitable would reach."""
+    return [frame for each in _awaited(awaitable) if (frame := getattr(each, "ag_frame", None))]
+
+
 def task_inside(generators: list[FrameType]) -> "asyncio.Task[Any] | None":
-    """Returns a task that is waiting inside one of the generators, because it is reading or closing it."""
-    for task in asyncio.all_tasks():
-        if any(getattr(each, "ag_frame", None) in generators for each in _awaited(task)):
-            return task
-    return None
+    """Returns a task that is waiting inside one of the generators, because it is reading or closing it.
+
+    That takes a look at every task, so the calls in one iteration of the event loop share the result. Call it only from
+    a timer, because no task runs between the timers of one iteration.
+    """
+    loop = asyncio.get_running_loop()
+    if loop not in _readers:
+        _readers[loop] = {frame: task for task in asyncio.all_tasks() for frame in awaited_generators(task.get_coro())}
+        loop.call_soon(_readers.pop, loop)
+    return next(filter(None, map(_readers[loop].get, generators)), None)
 
 
 def _includes_cancellation(handled: list[Any], ignored: BaseException | None) -> bool:
