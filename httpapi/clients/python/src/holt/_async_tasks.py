@@ -56,7 +56,7 @@ def _awaited(awaitable: Any) -> Iterator[Any]:
 
 
 def _directly_awaited(awaitable: Any) -> list[Any]:
-    """Returns what an awaitable is waiting for. The list may contain None."""
+    """Returns the objects for which an awaitable is waiting. The list may contain None."""
     if hasattr(awaitable, "get_coro"):
         return [awaitable.get_coro(), getattr(awaitable, "_fut_waiter", None)]
     if asyncio.isfuture(awaitable):
