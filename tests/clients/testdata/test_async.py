@@ -763,6 +763,58 @@ class Cancellations(AsyncCase):
             for generator in generators:
                 await generator.aclose()
 
+    async def test_a_generator_that_starts_to_close_as_another_is_given_up_keeps_its_hold(self):
+        async def stream():
+            async with self.subject.lock(self.path, shared=True) as lock:
+                try:
+                    yield lock
+                finally:
+                    await may_finish.wait()
+
+        async def abandon(generator):
+            await anext(generator)
+            entered.append(asyncio.current_task())
+            await forever()
+
+        may_finish, entered, closing = asyncio.Event(), [], []
+        first, second = stream(), stream()
+        consumers = [asyncio.create_task(abandon(generator)) for generator in (first, second)]
+        await eventually(lambda: len(entered) == 2)
+        with self.assertLogs("holt") as logs, mock.patch("holt._async_interrupt.ABANDONMENT_DELAY", 1):
+            consumers[0].cancel()
+            await asyncio.wait(consumers[:1])
+            # This timer lies between those of the two blocks, and all three are due in the same iteration.
+            asyncio.get_running_loop().call_later(1, lambda: closing.append(asyncio.ensure_future(second.aclose())))
+            consumers[1].cancel()
+            await asyncio.wait(consumers[1:])
+            time.sleep(1)
+            await eventually(lambda: logs.output)
+        may_finish.set()
+        await asyncio.gather(*closing, first.aclose(), return_exceptions=True)
+        self.assertEqual("".join(logs.output).count("giving up"), 1, logs.output)
+
+    async def test_a_value_that_was_sent_to_a_generator_is_not_examined(self):
+        class Value:
+            def __getattr__(self, name):
+                read.append(name)
+                raise AttributeError(name)
+
+        async def receive():
+            yield
+            try:
+                await forever()
+            finally:
+                await asyncio.sleep(0.1)  # The client examines a body that is cleaning up.
+
+        read = []
+        receiver = receive()
+        await anext(receiver)
+        with self.assertRaises(holt.LockLost):
+            async with self.subject.lock(self.path) as lock:
+                asyncio.get_running_loop().call_later(0.01, lose, lock)
+                await receiver.asend(Value())
+        self.assertEqual(read, [])
+
     async def test_a_long_chain_of_tasks_does_not_hide_a_loss(self):
         async def stream():
             async with self.subject.lock(self.path) as lock:

@@ -5,6 +5,7 @@ import contextlib
 import contextvars
 import sys
 from collections.abc import Callable
+from types import FrameType
 from typing import Any
 
 from ._async_tasks import (
@@ -15,9 +16,10 @@ from ._async_tasks import (
     is_cleaning_up_in_greenlet,
     is_stopping,
     running_generators,
-    task_inside,
+    tasks_inside_generators,
     warn_of_missing_attributes,
 )
+from ._errors import HoltError
 from ._lifetime import log
 
 CHECK_INTERVAL = 0.002
@@ -33,6 +35,7 @@ Each TaskGroup between the two takes one."""
 
 _enclosing: contextvars.ContextVar[tuple["Body", ...]] = contextvars.ContextVar("holt bodies", default=())
 _cancellations: dict[object, "_Cancellation"] = {}  # By Body._key.
+_due: dict[asyncio.AbstractEventLoop, list["Abandonment"]] = {}  # Those whose ABANDONMENT_DELAY has just passed.
 
 
 def in_lost_body() -> bool:
@@ -67,10 +70,30 @@ class Abandonment:
 
     def _on_consumer_done(self, consumer: "asyncio.Task[Any]") -> None:
         if consumer.cancelled() and self._generators:
-            self._timer = consumer.get_loop().call_later(ABANDONMENT_DELAY, self._give_up_unless_resumed)
+            self._timer = consumer.get_loop().call_later(ABANDONMENT_DELAY, self._become_due)
 
-    def _give_up_unless_resumed(self) -> None:
-        if successor := task_inside(self._generators):
+    def _become_due(self) -> None:
+        loop = asyncio.get_running_loop()
+        if loop not in _due:
+            _due[loop] = []
+            loop.call_soon(self._settle_all_due, loop)
+        _due[loop].append(self)
+
+    @staticmethod
+    def _settle_all_due(loop: asyncio.AbstractEventLoop) -> None:
+        """Examines the tasks once for all blocks. In one callback, no task can enter a generator after that."""
+        due = _due.pop(loop)
+        tasks = tasks_inside_generators()
+        for each in due:
+            try:
+                each._give_up_unless_resumed(tasks)
+            except (RuntimeError, HoltError):  # No thread is available. The other blocks must still get their turn.
+                log.exception("cannot give up %s", each._name)
+
+    def _give_up_unless_resumed(self, tasks: dict[FrameType, "asyncio.Task[Any]"]) -> None:
+        if not self._generators:  # The block has ended since it became due.
+            return
+        if successor := next((tasks[frame] for frame in self._generators if frame in tasks), None):
             self._follow(successor)
             return
         log.warning("giving up %s, whose task was cancelled while its block was suspended in a generator", self._name)

@@ -17,9 +17,9 @@ from ._async_greenlets import handled_in_greenlets
 from ._lifetime import log
 
 _WRAPPERS = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
+_WRAPPED = ("coroutine", "generator", "async_generator")
 
 _examined: set[type] = set()
-_readers: dict[asyncio.AbstractEventLoop, dict[FrameType, "asyncio.Task[Any]"]] = {}  # See task_inside.
 
 
 def warn_of_missing_attributes(task: "asyncio.Task[Any]") -> None:
@@ -62,7 +62,8 @@ def _directly_awaited(awaitable: Any) -> list[Any]:
     if asyncio.isfuture(awaitable):
         return [child for child in getattr(awaitable, "_children", ()) if not child.done()]  # Those of a gather.
     if type(awaitable).__name__ in _WRAPPERS:
-        return gc.get_referents(awaitable)
+        # A wrapper also refers to a value of the program, such as the argument of asend.
+        return [each for each in gc.get_referents(awaitable) if type(each).__name__ in _WRAPPERS + _WRAPPED]
     return [getattr(awaitable, name, None) for name in ("cr_await", "gi_yieldfrom", "ag_await")]
 
 
@@ -82,17 +83,9 @@ def awaited_generators(awaitable: Any) -> list[FrameType]:
     return [frame for each in _awaited(awaitable) if (frame := getattr(each, "ag_frame", None))]
 
 
-def task_inside(generators: list[FrameType]) -> "asyncio.Task[Any] | None":
-    """Returns a task that is waiting inside one of the generators, because it is reading or closing it.
-
-    That takes a look at every task, so the calls in one iteration of the event loop share the result. Call it only from
-    a timer, because no task runs between the timers of one iteration.
-    """
-    loop = asyncio.get_running_loop()
-    if loop not in _readers:
-        _readers[loop] = {frame: task for task in asyncio.all_tasks() for frame in awaited_generators(task.get_coro())}
-        loop.call_soon(_readers.pop, loop)
-    return next(filter(None, map(_readers[loop].get, generators)), None)
+def tasks_inside_generators() -> dict[FrameType, "asyncio.Task[Any]"]:
+    """Returns the task that is reading or closing each async generator. It has to examine every task of the loop."""
+    return {frame: task for task in asyncio.all_tasks() for frame in awaited_generators(task.get_coro())}
 
 
 def _includes_cancellation(handled: list[Any], ignored: BaseException | None) -> bool:
