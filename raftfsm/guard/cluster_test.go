@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -83,6 +84,33 @@ func (s recordedSnapshot) Persist(sink raft.SnapshotSink) error {
 
 func (recordedSnapshot) Release() {}
 
+// copyingTransport sends a copy of each append, as a network does. The in-memory transport would share the request with the
+// receiver, which may read it after the call has timed out. By then, the sender is writing to it for its next heartbeat.
+type copyingTransport struct{ Underlying }
+
+func (c copyingTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	sent := *req
+	return c.Underlying.AppendEntries(id, at, &sent, resp)
+}
+
+func TestAMemberDoesNotShareAnAppendWithItsReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sender := newMember(t, "a", nil, memberOptions{guarded: true})
+		defer sender.stop(t)
+		_, receiver := raft.NewInmemTransport("b")
+		sender.inmem.Connect("b", receiver)
+
+		req := &raft.AppendEntriesRequest{Term: 1}
+		if err := sender.guard.AppendEntries("b", "b", req, &raft.AppendEntriesResponse{}); err == nil {
+			t.Fatal("an append that nobody read succeeded, want a timeout")
+		}
+		req.Term = 2
+		if got := (<-receiver.Consumer()).Command.(*raft.AppendEntriesRequest).Term; got != 1 {
+			t.Errorf("the receiver read term %d after the sender had reused the request, want 1", got)
+		}
+	})
+}
+
 // member is one Raft instance on an in-memory transport, with or without the guards.
 type member struct {
 	id    raft.ServerID
@@ -134,7 +162,9 @@ func newMember(t *testing.T, id string, servers []raft.Server, p memberOptions) 
 		noError(t, err)
 		guardedSnaps, err := NewSnaps(snaps, l)
 		noError(t, err)
-		m.guard, err = NewTransport(TransportConfig{Inner: carrier, Stall: stall, MaxStall: time.Second, Term: term, Patience: p.patience, Logs: l})
+		m.guard, err = NewTransport(TransportConfig{
+			Inner: copyingTransport{carrier}, Stall: stall, MaxStall: time.Second, Term: term, Patience: p.patience, Logs: l,
+		})
 		noError(t, err)
 		logs, stable, snaps, trans = l, s, guardedSnaps, m.guard
 	}
