@@ -20,7 +20,8 @@ func SimulatePause(s *Session, d time.Duration) {
 	s.deadline = s.deadline.Add(-d)
 }
 
-// NewReadAhead returns the function with which a connection passes its events to out.
-func NewReadAhead(out chan<- *sse.Event) (add func(*sse.Event)) {
-	return (&readAhead{out: out}).add
+// NewReadAhead returns the functions with which a connection passes its events to the caller.
+func NewReadAhead() (add func(*sse.Event), take func() *sse.Event) {
+	r := newReadAhead()
+	return r.add, r.take
 }

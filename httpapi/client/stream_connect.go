@@ -12,6 +12,7 @@ import (
 	"mime"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,11 +32,10 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	defer s.monitorEndpoint(endpoint, s.silenceTimeout(s.lease), cancel)()
 	began := time.Now()
 	result := make(chan error, 1)
-	events := make(chan *sse.Event)
+	ahead := newReadAhead()
 	lib := s.newSSEClient(endpoint, cancel)
 	go func() {
-		defer close(events)
-		ahead := readAhead{out: events}
+		defer ahead.close()
 		result <- lib.SubscribeWithContext(ctx, "", func(e *sse.Event) {
 			// Once one message is dropped, all later ones must be, or the watch would resume after a gap.
 			if ctx.Err() == nil {
@@ -46,10 +46,10 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	}()
 	defer func() { // This also runs if the caller's loop body panics.
 		cancel(nil)
-		for range events {
+		for ahead.take() != nil {
 		}
 	}()
-	for e := range events {
+	for e := ahead.take(); e != nil; e = ahead.take() {
 		if err := watching.Err(); err != nil { // Much of a state may still be queued.
 			return noResponseError(s.q, endpoint, true, err)
 		}
@@ -75,34 +75,58 @@ const maxReadAhead = 256 << 20
 // readAhead lets a connection read a state faster than the caller takes it. A member cuts off a slow reader, and a state
 // cannot be resumed, so that caller would never get all of it. Other messages are not queued, because they can be resumed.
 type readAhead struct {
-	out   chan<- *sse.Event
-	queue []*sse.Event
-	bytes int // the size of the data in queue
+	mu      sync.Mutex // guards the other fields
+	changed *sync.Cond
+	queue   []*sse.Event
+	bytes   int // the size of the data in queue
+	closed  bool
 }
 
-// add queues an event. For a State within maxReadAhead, it sends only the events that the receiver is ready for. Otherwise
-// it blocks.
+func newReadAhead() *readAhead {
+	r := &readAhead{}
+	r.changed = sync.NewCond(&r.mu)
+	return r
+}
+
+// add queues an event. For a State, it waits only until the queue fits within maxReadAhead. Otherwise it waits until the
+// event has been taken.
 func (r *readAhead) add(e *sse.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	// The library can report a comment as an empty event. It must not end the reading ahead.
 	canWait := Kind(e.Event) == State || len(r.queue) > 0 && len(e.Event)+len(e.Data) == 0
 	r.queue = append(r.queue, e)
 	r.bytes += len(e.Data)
-	for len(r.queue) > 0 {
-		next := r.queue[0]
-		size := len(next.Data)
-		if !canWait || r.bytes > maxReadAhead {
-			r.out <- next
-		} else {
-			select {
-			case r.out <- next:
-			default:
-				return
-			}
-		}
-		r.queue[0] = nil
-		r.queue = r.queue[1:]
-		r.bytes -= size
+	r.changed.Broadcast()
+	for len(r.queue) > 0 && (!canWait || r.bytes > maxReadAhead) {
+		r.changed.Wait()
 	}
+}
+
+// close ends the events. Any that are still queued belong to an incomplete state, so they are dropped.
+func (r *readAhead) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queue, r.bytes, r.closed = nil, 0, true
+	r.changed.Broadcast()
+}
+
+// take waits for the next event. It returns nil once close has been called.
+func (r *readAhead) take() *sse.Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.queue) == 0 && !r.closed {
+		r.changed.Wait()
+	}
+	if r.closed {
+		return nil
+	}
+	e := r.queue[0]
+	r.queue[0] = nil
+	r.queue = r.queue[1:]
+	r.bytes -= len(e.Data)
+	r.changed.Broadcast()
+	return e
 }
 
 // connectionError returns the reason why a connection ended.

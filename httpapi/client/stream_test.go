@@ -483,17 +483,63 @@ func TestASlowCallerGetsTheWholeState(t *testing.T) {
 	}
 }
 
+// The part of a state that arrives while the caller is busy is delivered as soon as the caller is ready, even if the member
+// then pauses.
+func TestAStateThatHasArrivedDoesNotWaitForTheNextMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) {
+			return streamOf(r, state("/a"), state("/b"), state("/c"), 4*time.Second, open(7), hang{})
+		}}
+		began := time.Now()
+		var got []time.Duration
+		for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/"}, Initial: true}) {
+			if err != nil {
+				t.Fatalf("Watch() = %v, want the state", err)
+			}
+			if m.Kind == client.Open {
+				break
+			}
+			got = append(got, time.Since(began))
+			time.Sleep(time.Second)
+		}
+		if want := []time.Duration{0, time.Second, 2 * time.Second}; !slices.Equal(got, want) {
+			t.Errorf("a caller that needs 1s for each znode got them after %v, want %v", got, want)
+		}
+	})
+}
+
+// If the member falls silent during a state, the watch starts again without making a slow caller take the useless rest.
+func TestAnAbandonedConnectionDropsTheRestOfItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) {
+			return streamOf(r, append(slices.Repeat([]any{state("/a")}, 100), hang{})...)
+		}}
+		states := 0
+		for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/"}, Initial: true}) {
+			if err != nil {
+				t.Fatalf("Watch() = %v, want a reset", err)
+			}
+			if m.Kind == client.Reset {
+				break
+			}
+			states++
+			time.Sleep(2 * time.Second)
+		}
+		if states != 3 {
+			t.Errorf("the caller got %d znodes before the reset, want the 3 that it could take in the 5s of silence", states)
+		}
+	})
+}
+
 // A connection reads at most 256 MiB of a state ahead of its caller. Beyond that, it reads one message for each that the
 // caller takes.
 func TestTheReadAheadOfAStateIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const fitting, total = 256, 300
 		data := make([]byte, 1<<20) // All messages share it.
-		events := make(chan *sse.Event)
+		add, take := client.NewReadAhead()
 		var added atomic.Int64
 		go func() {
-			defer close(events)
-			add := client.NewReadAhead(events)
 			for range total {
 				add(&sse.Event{Event: []byte(client.State), Data: data})
 				added.Add(1)
@@ -505,9 +551,9 @@ func TestTheReadAheadOfAStateIsBounded(t *testing.T) {
 			if ahead := added.Load() - taken; ahead != fitting {
 				t.Errorf("after the caller has taken %d messages, %d MiB are read ahead, want %d", taken, ahead, fitting)
 			}
-			<-events
+			take()
 		}
-		for range events {
+		for client.Kind(take().Event) == client.State {
 		}
 	})
 }
