@@ -78,7 +78,8 @@ type readAhead struct {
 	mu      sync.Mutex // guards the other fields
 	changed *sync.Cond
 	queue   []*sse.Event
-	bytes   int // the size of the data in queue
+	bytes   int  // the size of the data in queue
+	inState bool // whether the latest message that was added is a State
 	closed  bool
 }
 
@@ -88,22 +89,25 @@ func newReadAhead() *readAhead {
 	return r
 }
 
-// add queues an event. For a State, it waits only until the queue fits within maxReadAhead. Otherwise it waits until the
+// add queues an event. During a state, it waits only until the queue fits within maxReadAhead. Otherwise it waits until the
 // event has been taken.
 func (r *readAhead) add(e *sse.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// The library can report a comment as an empty event. It must not end the reading ahead.
-	canWait := Kind(e.Event) == State || len(r.queue) > 0 && len(e.Event)+len(e.Data) == 0
+	if len(e.Event)+len(e.Data) > 0 {
+		r.inState = Kind(e.Event) == State
+	}
 	r.queue = append(r.queue, e)
 	r.bytes += len(e.Data)
 	r.changed.Broadcast()
-	for len(r.queue) > 0 && (!canWait || r.bytes > maxReadAhead) {
+	for len(r.queue) > 0 && (!r.inState || r.bytes > maxReadAhead) {
 		r.changed.Wait()
 	}
 }
 
-// close ends the events. Any that are still queued belong to an incomplete state, so they are dropped.
+// close ends the events and drops those that are still queued. They are the incomplete state of a connection that the client
+// has abandoned: if the member ends it, add waits until the truncationMarker has been taken.
 func (r *readAhead) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

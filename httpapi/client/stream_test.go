@@ -483,6 +483,36 @@ func TestASlowCallerGetsTheWholeState(t *testing.T) {
 	}
 }
 
+// A proxy may insert a comment and a blank line into a state. The connection keeps reading ahead, even if the caller is then
+// busy with the last znode that has arrived.
+func TestACommentDoesNotEndTheReadingAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) {
+			// After an event with an ID, the library reports a comment as an empty event.
+			res, err := streamOf(r, open(5), "event: reset\ndata: {\"zxid\":7,\"reason\":\"lagged\"}\n\n",
+				state("/a"), time.Second, ": keep-alive\n\n", state("/b"), open(7), hang{})
+			res.Body = impatientBody{res.Body, time.Now()}
+			return res, err
+		}}
+		var got []client.Kind
+		want := []client.Kind{client.Open, client.Reset, client.State, client.State, client.Open}
+		for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/"}, Initial: true}) {
+			if err != nil {
+				t.Fatalf("Watch() = %v, want the state", err)
+			}
+			if got = append(got, m.Kind); len(got) == len(want) {
+				break
+			}
+			if m.Kind == client.State {
+				time.Sleep(15 * time.Second)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the messages were %v, want %v", got, want)
+		}
+	})
+}
+
 // The part of a state that arrives while the caller is busy is delivered as soon as the caller is ready, even if the member
 // then pauses.
 func TestAStateThatHasArrivedDoesNotWaitForTheNextMessage(t *testing.T) {
