@@ -102,7 +102,7 @@ func TestAMemberDoesNotShareAnAppendWithItsReceiver(t *testing.T) {
 
 		req := &raft.AppendEntriesRequest{Term: 1}
 		if err := sender.guard.AppendEntries("b", "b", req, &raft.AppendEntriesResponse{}); err == nil {
-			t.Fatal("an append that nobody read succeeded, want a timeout")
+			t.Fatal("AppendEntries() succeeded without a response, want a timeout")
 		}
 		req.Term = 2
 		if got := (<-receiver.Consumer()).Command.(*raft.AppendEntriesRequest).Term; got != 1 {
