@@ -221,12 +221,12 @@ func (w *queueWorker) wrote(zxid uint64) bool {
 func (w *queueWorker) start(t *testing.T) {
 	cmd := command(t, []string{goWorkerVariable + "=1", "HOLT_ENDPOINTS=" + strings.Join(w.endpoints, ",")}, w.args[0], w.args[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	processtest.KillWithParent(cmd.SysProcAttr)
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Stdout, cmd.Stderr = w.log, w.log
 	cmd.WaitDelay = 10 * time.Second // A guardian is outside the process group, and shares the output.
-	check(t, cmd.Start())
-	t.Cleanup(func() { cmd.Wait() })
+	ended, err := processtest.Launch(cmd)
+	check(t, err)
+	t.Cleanup(func() { <-ended })
 	w.cmd = cmd
 }
 

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,9 +19,8 @@ type Binary struct {
 	Path string // path of the executable
 	Root string // repository root, or "" for an installed executable
 
-	dir    string // temporary directory that Close removes, or "" if there is none
-	starts chan func()
-	hosts  atomic.Uint32 // number of loopback addresses allocated
+	dir   string        // temporary directory that Close removes, or "" if there is none
+	hosts atomic.Uint32 // number of loopback addresses allocated
 }
 
 // Build compiles holt into a new temporary directory, which Close removes. It inherits GOFLAGS, so it reuses the packages
@@ -49,9 +47,7 @@ func Build() (*Binary, error) {
 // Installed returns a Binary for the existing executable at path. Close does not remove the file.
 func Installed(path string) *Binary {
 	discardIgnoredSignals()
-	b := &Binary{Path: path, starts: make(chan func())}
-	go b.starter()
-	return b
+	return &Binary{Path: path}
 }
 
 // Command returns an unstarted command that runs holt with args and is killed when ctx ends. Its Env is the test's
@@ -71,7 +67,6 @@ func GoEnv() []string { return []string{"GOFLAGS=" + GoFlags, "CGO_ENABLED=0"} }
 
 // Close removes the files that Build created. No process may be started afterward.
 func (b *Binary) Close() error {
-	close(b.starts)
 	return os.RemoveAll(b.dir)
 }
 
@@ -83,22 +78,6 @@ func discardIgnoredSignals() {
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}
-}
-
-// starter starts all child processes from one OS thread that stays alive until Close. This is necessary because the
-// kernel sends Pdeathsig when the thread that started a child exits, not when the parent process exits.
-func (b *Binary) starter() {
-	runtime.LockOSThread()
-	for start := range b.starts {
-		start()
-	}
-}
-
-// start calls cmd.Start on the starter's thread.
-func (b *Binary) start(cmd *exec.Cmd) error {
-	result := make(chan error, 1)
-	b.starts <- func() { result <- cmd.Start() }
-	return <-result
 }
 
 // FindRoot returns the nearest directory at or above the working directory that contains a go.mod file.

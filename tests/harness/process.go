@@ -34,7 +34,7 @@ type Process struct {
 	t    testing.TB
 	cmd  *exec.Cmd
 	log  *Log
-	done chan struct{} // closed when the process has exited
+	done <-chan struct{} // closed when the process has exited
 }
 
 // run starts a program whose environment contains only PATH, HOME and env, and sends its output to log. The process is
@@ -58,19 +58,12 @@ func (b *Binary) StartProgram(t testing.TB, env Env, name string, args ...string
 func (b *Binary) launch(t testing.TB, log *Log, attr *syscall.SysProcAttr, cmd *exec.Cmd) *Process {
 	t.Helper()
 	cmd.WaitDelay = pipeTime
-	if attr == nil {
-		attr = &syscall.SysProcAttr{}
-	}
-	processtest.KillWithParent(attr)
 	cmd.SysProcAttr = attr
-	if err := b.start(cmd); err != nil {
+	done, err := processtest.Launch(cmd)
+	if err != nil {
 		t.Fatalf("starting %s: %v", cmd.Args[0], err)
 	}
-	p := &Process{Pid: cmd.Process.Pid, t: t, cmd: cmd, log: log, done: make(chan struct{})}
-	go func() {
-		_ = cmd.Wait() // The exit status is in cmd.ProcessState.
-		close(p.done)
-	}()
+	p := &Process{Pid: cmd.Process.Pid, t: t, cmd: cmd, log: log, done: done}
 	t.Cleanup(p.Kill)
 	return p
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"regexp"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ type Process struct {
 	t     *testing.T
 	cmd   *exec.Cmd
 	out   *testutil.Buffer
-	ended chan struct{}
+	ended <-chan struct{}
 }
 
 // Serve starts holt serve on free ports with the given variables. If shell is not empty, that command runs first.
@@ -59,21 +60,20 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 
 func start(t *testing.T, cmd *exec.Cmd, out *testutil.Buffer) *Process {
 	t.Helper()
-	p := &Process{t: t, cmd: cmd, out: out, ended: make(chan struct{})}
 	if cmd.Dir == "" {
 		cmd.Dir = t.TempDir()
 	}
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, cmd.Env...)
-	KillWithParent(cmd.SysProcAttr)
 	cmd.WaitDelay = outputGrace
 	// A child inherits ignored signals, as under "nohup make test". A signal that has a handler is reset instead.
 	handled := make(chan os.Signal, 1)
 	signal.Notify(handled, syscall.SIGHUP, syscall.SIGINT)
 	defer signal.Stop(handled)
-	if err := cmd.Start(); err != nil {
+	ended, err := Launch(cmd)
+	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = cmd.Wait(); close(p.ended) }()
+	p := &Process{t: t, cmd: cmd, out: out, ended: ended}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		<-p.ended
@@ -82,6 +82,25 @@ func start(t *testing.T, cmd *exec.Cmd, out *testutil.Buffer) *Process {
 		}
 	})
 	return p
+}
+
+// Launch starts cmd, and returns a channel that is closed once the process has exited and cmd.ProcessState is set. On
+// Linux, the process is killed if the calling program ends first.
+func Launch(cmd *exec.Cmd) (ended <-chan struct{}, err error) {
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	KillWithParent(cmd.SysProcAttr)
+	started, done := make(chan error), make(chan struct{})
+	go func() {
+		// The kernel kills the process when this thread exits. If another goroutine could use the thread, it might end it.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		defer close(done)
+		started <- cmd.Start()
+		_ = cmd.Wait() // It returns at once if the process has not started.
+	}()
+	return done, <-started
 }
 
 // Output returns everything that the process has written so far.
