@@ -342,6 +342,9 @@ func sendRequestText(t *testing.T, url, user, request string) (status int, body 
 	return res.StatusCode, string(received)
 }
 
+// slowSyncWarning is printed for any user if the machine is so busy that a command's first sync takes over two seconds.
+const slowSyncWarning = "holt: warning: no member has confirmed a quorum, so the result may be stale\n"
+
 // runScript is the rowRunner of shell scripts. A script stops at its first failure, and can run holt as the superuser with
 // as_root.
 func runScript(t *testing.T, c *closedCluster, row permissionRow, user string, vars map[string]string) rowResult {
@@ -364,7 +367,7 @@ func runScript(t *testing.T, c *closedCluster, row permissionRow, user string, v
 	output, err := cmd.CombinedOutput()
 	result := rowResult{output: fmt.Sprintln(err), failed: err != nil, raw: fmt.Sprintln(err, string(output))}
 	if row.flags&variesByCaller == 0 {
-		result.output += string(output)
+		result.output += strings.ReplaceAll(string(output), slowSyncWarning, "")
 	}
 	if strings.Contains(string(output), "(no_auth)") {
 		result.denial = &wire.Denial{}
