@@ -60,6 +60,19 @@ func TestUnacknowledgedCountsTheSendBuffer(t *testing.T) {
 	waitFor(t, "everything is acknowledged", func() bool { return control.Unacknowledged() == 0 })
 }
 
+func TestUnreadCountsTheReceiveBuffer(t *testing.T) {
+	c, peer := connectedPair(t)
+	control := socket.ControlOf(c)
+	peer.Write([]byte("12345"))
+	waitFor(t, "five bytes are unread", func() bool { return socket.Unread(control) == 5 && socket.HasInput(control) })
+	if _, err := io.CopyN(io.Discard, c, 5); err != nil {
+		t.Fatal(err)
+	}
+	if n := socket.Unread(control); n != 0 || socket.HasInput(control) {
+		t.Errorf("Unread() = %d and HasInput() = %t after everything was read, want 0 and false", n, socket.HasInput(control))
+	}
+}
+
 // After ResetOnClose(true), Close discards unsent data and the peer gets ECONNRESET. If the option is turned off again,
 // the peer receives all the data.
 func TestResetOnCloseDiscardsTheSendBuffer(t *testing.T) {

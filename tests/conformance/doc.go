@@ -12,5 +12,6 @@
 // coverage_test.go fails if a route or a transaction op in openapi.yaml, or an opcode that the server implements, has
 // no row.
 //
-// progress_test.go fills the member's pools, and checks that its clients still finish.
+// progress_test.go fills the member's pools, and checks that its clients still finish and that a bystander
+// (bystander_test.go) is still served. order_test.go has a client that matches responses by their order.
 package conformance

@@ -34,10 +34,15 @@ const (
 	progressLimit = 5 * time.Minute
 )
 
-// poolLoad describes requests that wait for one pool.
+// cachedPath holds a small value. Its length makes a few hundred requests exceed the queue of a connection.
+var cachedPath = "/load/cached-" + strings.Repeat("n", 400)
+
+// poolLoad describes requests that wait for a pool.
 type poolLoad struct {
 	name string
 	pool limits.Pool
+	// then lists further pools that are full at the same time. They get room one by one, after pool.
+	then []limits.Pool
 	// zookeeper holds the requests that a pipelining client sends in one piece. It is nil if only HTTP uses the pool.
 	zookeeper []*zookeeperRequest
 	// resumes means that the ZooKeeper clients first resume their sessions.
@@ -50,6 +55,8 @@ type poolLoad struct {
 	maxRequests int
 	// exclusive means that one request takes the whole pool, so that the others would time out together with a stalled client.
 	exclusive bool
+	// fleet means that every client is slow and has an address of its own, so that none is heavier than a bystander.
+	fleet bool
 }
 
 func poolLoads() []poolLoad {
@@ -80,6 +87,8 @@ func poolLoads() []poolLoad {
 	renew := func(id service.SessionID) httpRequest {
 		return httpRequest(`POST /v1/keepalive ["` + sessionText(id) + `"]`)
 	}
+	reload := append([]*zookeeperRequest{get("/load/values/small")}, slices.Repeat([]*zookeeperRequest{get(cachedPath)}, 500)...)
+	bytes := []limits.Pool{limits.Bytes}
 	return []poolLoad{
 		{name: "small responses", pool: limits.Bytes, zookeeper: padded(get("/load/values/small"), 8), http: pipeline("/load/values/small")},
 		{name: "medium responses", pool: limits.Bytes, zookeeper: padded(get("/load/values/medium"), 2), http: pipeline("/load/values/medium")},
@@ -97,6 +106,15 @@ func poolLoads() []poolLoad {
 		{name: "live leases", pool: limits.LiveLeases, http: renew(otherSession)},
 		{name: "unknown leases", pool: limits.UnknownLeases, http: renew(service.SessionID{9})},
 		{name: "rejected bodies", pool: limits.Drains, http: "PUT /v1/znodes/load/written?unknown=1 " + httpRequest(strings.Repeat("x", 300_000)), status: http.StatusBadRequest},
+
+		{name: "requests and bytes", pool: limits.Requests, then: bytes, zookeeper: padded(get("/load/values/medium"), 2), maxRequests: 4},
+		{name: "small writes and bytes", pool: limits.SmallWrites, then: bytes, zookeeper: []*zookeeperRequest{set(10), get("/load/values/medium")}},
+		{name: "bytes and large writes", pool: limits.Bytes, then: []limits.Pool{limits.LargeWrites}, zookeeper: []*zookeeperRequest{set(70_000)}, http: put(70_000)},
+		{name: "bytes and long multis", pool: limits.Bytes, then: []limits.Pool{limits.MultiOps}, zookeeper: []*zookeeperRequest{longRead, longRead}},
+
+		{name: "a fleet reads a large value", pool: limits.Bytes, zookeeper: []*zookeeperRequest{get("/load/values/very-large")}, maxRequests: 16, fleet: true},
+		{name: "a fleet waits for its links", pool: limits.Bytes, zookeeper: reload, maxRequests: 16, fleet: true},
+		{name: "a fleet reloads its caches", pool: limits.Bytes, zookeeper: reload, fleet: true},
 	}
 }
 
@@ -115,7 +133,8 @@ func TestEveryPoolThatQueuesIsFilled(t *testing.T) {
 }
 
 // Each pool is full while idle, slow, pipelining and stalled clients arrive on both protocols, so they all start together once it
-// has room. They share one address. Every client that reads must finish, and every pool must be empty in the end.
+// has room. They share one address, unless they are a fleet. Every client that reads must finish, a bystander at another address
+// must be served throughout, and every pool must stay within its bound and be empty in the end.
 func TestClientsThatReadFinishWhenAPoolIsFull(t *testing.T) {
 	tier.Slow(t)
 	for _, load := range poolLoads() {
@@ -125,8 +144,13 @@ func TestClientsThatReadFinishWhenAPoolIsFull(t *testing.T) {
 				w.createLoad()
 				w.connectIdleClients()
 				c := &crowd{world: w, load: load, start: make(chan struct{})}
-				c.connect(crowdSize, func(conn net.Conn) io.Reader { return conn })
-				c.connect(slowClients, func(conn net.Conn) io.Reader { return slowReader{conn} })
+				slow := func(conn net.Conn) io.Reader { return slowReader{conn} }
+				if load.fleet {
+					c.connect(crowdSize, slow)
+				} else {
+					c.connect(crowdSize, func(conn net.Conn) io.Reader { return conn })
+					c.connect(slowClients, slow)
+				}
 				if !load.exclusive {
 					c.connect(1, nil)
 				}
@@ -155,7 +179,7 @@ func (w *world) createLoad() {
 	}
 	w.node.SetSettings(znode.Settings{})
 	w.apply(nil, put("/load/written", 0), put("/load/values/small", 20_000), put("/load/values/medium", 100_000),
-		put("/load/values/very-large", 300_000), put("/load/huge", poolBytes+1))
+		put("/load/values/very-large", 300_000), put("/load/huge", poolBytes+1), put(cachedPath, 2000))
 	for i := range 1100 {
 		w.apply(nil, put(fmt.Sprint("/load/many/", i), 0))
 	}
@@ -189,6 +213,7 @@ type crowd struct {
 	*world
 	load    poolLoad
 	start   chan struct{} // closed when the clients may send their requests
+	hosts   int           // the number of addresses that a fleet has taken
 	readers sync.WaitGroup
 	senders sync.WaitGroup
 }
@@ -206,14 +231,19 @@ func (c *crowd) connect(n int, pace func(net.Conn) io.Reader) {
 }
 
 func (c *crowd) addZooKeeperClient(pace func(net.Conn) io.Reader) {
-	client := &zookeeperClient{c.world, c.dial(zookeeperAddr)}
+	host := "client"
+	if c.load.fleet {
+		c.hosts++
+		host = fmt.Sprint("198.51.100.", c.hosts)
+	}
+	client := &zookeeperClient{c.world, c.dialFrom(host, zookeeperAddr)}
 	client.send(client.frame(0, int64(0), 30_000, int64(0), string(make([]byte, len(service.SessionID{})))))
 	session := jute.NewDecoder(client.receive())
 	_, _ = session.Int(), session.Int()
 	resume := client.frame(0, int64(0), 30_000, session.Long(), session.Text())
 	var frames strings.Builder
 	if c.load.resumes {
-		client.conn = c.dial(zookeeperAddr)
+		client.conn = c.dialFrom(host, zookeeperAddr)
 		frames.WriteString(resume)
 	}
 	for i, r := range c.load.zookeeper {
@@ -316,19 +346,43 @@ func (c *crowd) tryHTTP(pace func(net.Conn) io.Reader, deadline time.Time) (thro
 	return throttled, err
 }
 
-// run fills the pool until the clients are waiting for it, and then checks their progress.
+// run fills the pools until the clients are waiting for them, and then checks their progress.
 func (c *crowd) run() {
+	bystander := c.connectBystander()
+	pools := append([]limits.Pool{c.load.pool}, c.load.then...)
 	var plug limits.Claim
 	c.pools.Open(&plug, limits.ClientID{}, time.Now())
-	plug.Force(c.load.pool, 2*c.pools.Limit(c.load.pool))
+	plugged := map[limits.Pool]int64{}
+	for _, p := range pools {
+		plugged[p] = c.pools.Limit(p)
+		if p == limits.Bytes { // The bystander needs none of this pool, so its headroom is filled too.
+			plugged[p] *= 2
+		}
+		plug.Force(p, plugged[p])
+	}
 	close(c.start)
-	time.Sleep(500 * time.Millisecond)
-	synctest.Wait()
-	if c.pools.Usage(c.load.pool).Waiting == 0 {
-		c.t.Errorf("no client waits for the pool %s, so the load does not test it", c.load.pool)
+	finished := make(chan struct{})
+	var observers sync.WaitGroup
+	observers.Go(func() { bystander.work(finished) })
+	for _, p := range pools {
+		time.Sleep(100 * time.Millisecond)
+		synctest.Wait()
+		if c.pools.Usage(p).Waiting == 0 {
+			c.t.Errorf("no client waits for the pool %s, so the load does not test it", p)
+		}
+		time.Sleep(400 * time.Millisecond)
+		c.checkBounds(plugged)
+		plug.Release(p, plugged[p])
+		delete(plugged, p)
 	}
 	plug.Close()
+	observers.Go(func() {
+		for c.checkBounds(nil) && !sleepUnless(finished, 10*time.Millisecond) {
+		}
+	})
 	c.readers.Wait()
+	close(finished)
+	observers.Wait()
 
 	time.Sleep(progressLimit) // The member disconnects the idle and the stalled clients by itself.
 	c.senders.Wait()
@@ -336,5 +390,31 @@ func (c *crowd) run() {
 		if u := c.pools.Usage(p); u.InUse != 0 || u.Waiting != 0 {
 			c.t.Errorf("in the end, the pool %s has %d units in use and %d waiters, want none", p, u.InUse, u.Waiting)
 		}
+	}
+}
+
+// checkBounds reports whether the clients hold no more of any pool than its limit and headroom. They do not hold the plugged units.
+func (c *crowd) checkBounds(plugged map[limits.Pool]int64) bool {
+	for p := range limits.Pools() {
+		u := c.pools.Usage(p)
+		held, bound := u.InUse-plugged[p], u.Limit+max(u.Limit/4, 4)
+		if p == limits.Bytes { // Parked requests and responses may each fill the pool.
+			bound *= 2
+		}
+		if held > bound {
+			c.t.Errorf("the clients hold %d units of the pool %s, whose limit is %d; want at most %d", held, p, u.Limit, bound)
+			return false
+		}
+	}
+	return true
+}
+
+// sleepUnless sleeps for d, and reports whether done was closed first.
+func sleepUnless(done <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case <-time.After(d):
+		return false
 	}
 }

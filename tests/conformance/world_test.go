@@ -109,8 +109,10 @@ func (w *world) listen(addr string) net.Listener {
 	return l
 }
 
-func (w *world) dial(addr string) net.Conn {
-	conn, err := w.network.Dialer("client")(w.t.Context(), "tcp", addr)
+func (w *world) dial(addr string) net.Conn { return w.dialFrom("client", addr) }
+
+func (w *world) dialFrom(host, addr string) net.Conn {
+	conn, err := w.network.Dialer(host)(w.t.Context(), "tcp", addr)
 	w.check(err)
 	w.t.Cleanup(func() { _ = conn.Close() })
 	return conn

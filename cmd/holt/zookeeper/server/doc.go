@@ -18,7 +18,7 @@
 // An idle connection has one goroutine, which reads frames. At any time, at most one goroutine is the connection's
 // executor: it handles requests, owns the service.Caller, and decides the order of the output. The reading goroutine is
 // the executor itself for requests that need no quorum. For the others, and for events, it starts a goroutine that
-// exits when no work is left, so pings are still answered while a write waits for a leader.
+// exits when no work is left, so pings are still answered while a write waits for a leader (pings.go).
 //
 // Reading never waits for output, or a client that is slow to receive would seem to be silent (input.go). If the reading
 // goroutine has to wait while it is the executor, it first starts its own successor.

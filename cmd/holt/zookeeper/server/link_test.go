@@ -130,6 +130,8 @@ func (k *link) Unacknowledged() (n int) {
 	return n
 }
 
+func (k *link) Unread() int { return k.Conn.(interface{ Unread() int }).Unread() }
+
 func (k *link) PeerClosed() (closed bool) {
 	k.change(func() { closed = k.peerClosed })
 	return closed

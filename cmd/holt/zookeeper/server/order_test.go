@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holt/raftfsm/znode"
@@ -234,22 +233,6 @@ func TestALaterEventWaitsForTheResponseToAnEarlierWrite(t *testing.T) {
 		c.ok(create("/a", 0))
 		want(t, "events before the response", fmt.Sprint(c.events), "[NodeCreated /a]")
 		c.wantNextEvent("NodeDeleted /a")
-	})
-}
-
-func TestPingsAreAnsweredWhileAWriteWaits(t *testing.T) {
-	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
-		c := cluster.connect(0)
-		release := cluster.members[0].holdNext()
-		c.send(create("/a", 0), get("/a"))
-		time.Sleep(testTimeout + time.Second)
-		synctest.Wait()
-		if silence := time.Since(time.Unix(0, c.lastHeard.Load())); silence > testTimeout/3 {
-			t.Errorf("the client has heard nothing for %v, want at most %v", silence, testTimeout/3)
-		}
-		release()
-		c.wantResponse(codeOK)
-		c.wantResponse(codeOK)
 	})
 }
 
