@@ -21,7 +21,18 @@ type undoScene struct {
 	withoutEvents bool
 }
 
-const largeHistory = 32 << 20
+const (
+	largeHistory = 32 << 20
+	nullWord     = "null"
+)
+
+// dataWord returns the data of n in the notation of parseOps.
+func dataWord(n *znode.Znode) string {
+	if n.Null() {
+		return nullWord
+	}
+	return n.Data()
+}
 
 func newUndoScene(t *testing.T, historyBytes int64) *undoScene {
 	s := &undoScene{Machine: znode.NewMachine(), t: t}
@@ -31,16 +42,22 @@ func newUndoScene(t *testing.T, historyBytes int64) *undoScene {
 }
 
 // parseOps turns words into ops: PATH=DATA is a put, +PATH=DATA creates a znode with a TTL, and PATH is a recursive delete.
+// The DATA "null" stands for null data.
 func parseOps(words string) (ops []znode.Op) {
 	for word := range strings.FieldsSeq(words) {
 		name, data, hasData := strings.Cut(word, "=")
 		path := znode.MustPath(strings.TrimPrefix(name, "+"))
+		isNull := data == nullWord
+		if isNull {
+			data = ""
+		}
 		switch {
 		case name[0] == '+':
-			ops = append(ops, znode.Op{Kind: znode.Create, Path: path, Data: data, Mode: znode.PersistentWithTTL, TTL: 3_600_000})
+			ops = append(ops, znode.Op{Kind: znode.Create, Path: path, Data: data, Null: isNull, Mode: znode.PersistentWithTTL, TTL: 3_600_000})
 		case hasData:
 			put := znode.PutOp(path, data)
 			put.Parents = true
+			put.Null = isNull
 			ops = append(ops, put)
 		default:
 			ops = append(ops, znode.Op{Kind: znode.Delete, Path: path, Recursive: true})
@@ -90,10 +107,12 @@ type modelZnode struct {
 	acl    acl.List
 }
 
+func (n modelZnode) isBlank() bool { return n.exists && (n.data == "" || n.data == nullWord) }
+
 func (s *undoScene) model() map[znode.Path]modelZnode {
 	znodes := make(map[znode.Path]modelZnode)
 	for n := range s.State().Tree.All() {
-		znodes[n.Path()] = modelZnode{true, n.Data(), n.TTL(), n.ACL()}
+		znodes[n.Path()] = modelZnode{true, dataWord(n), n.TTL(), n.ACL()}
 	}
 	return znodes
 }
@@ -102,7 +121,7 @@ func (s *undoScene) model() map[znode.Path]modelZnode {
 func (s *undoScene) words() string {
 	var words []string
 	for n := range s.State().Tree.All() {
-		word := n.Path().String() + "=" + n.Data()
+		word := n.Path().String() + "=" + dataWord(n)
 		if n.TTL() > 0 {
 			word = "+" + word
 		}
@@ -160,6 +179,11 @@ func TestUndoIsExactOrSaysThatItIsNot(t *testing.T) {
 		{name: "only a new TTL", path: "/a", steps: []string{"/a=1 /a/b=1", "/a +/a=1"}, want: "/a=1 /a/b=1 []"},
 		{name: "a new TTL and later children", path: "/a", steps: []string{"/a=1", "/a +/a=2", "/a/b="}, want: "+/a=1 /a/b= [{/a has_children}]"},
 		{name: "a new TTL and a later value", path: "/a", steps: []string{"/a=1", "/a +/a=1", "/a=2"}, want: "bad_version"},
+		{name: "a null parent that was recreated empty", path: "/a", steps: []string{"/a=null /a/b=1", "/a", "/a/lock="}, want: "/a=null /a/b=1 /a/lock= []"},
+		{name: "an empty parent that was recreated null", path: "/a", steps: []string{"/a/b=1", "/a", "/a=null"}, want: "/a= /a/b=1 []"},
+		{name: "a null parent that was recreated with data", path: "/a", steps: []string{"/a=null /a/b=1", "/a", "/a=1"}, want: "bad_version"},
+		{name: "a parent with data that was recreated null", path: "/a", steps: []string{"/a=1 /a/b=1", "/a", "/a=null"}, want: "bad_version"},
+		{name: "an emptied key that is now null", path: "/a", steps: []string{"/a=1", "/a=", "/a=null"}, want: "bad_version"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			check := func(withoutEvents, partial bool, want string) {
@@ -183,6 +207,39 @@ func TestUndoIsExactOrSaysThatItIsNot(t *testing.T) {
 				check(false, true, tt.wantPartial)
 			}
 		})
+	}
+}
+
+func TestUndoRefusesAParentThatWasRecreatedWithAnotherACL(t *testing.T) {
+	root := znode.MustPath("/a")
+	s := newUndoScene(t, largeHistory)
+	s.play("/a=null /a/b=1", "/a", "/a=")
+	s.Apply(&znode.Txn{Ops: []znode.Op{znode.SetACLOp(root, permissiveACL("ann"))}})
+	if _, err := s.undo(RevertRequest{Path: root, Transaction: 2, Recursive: true}); err == nil || ErrorOf(err).Code != "bad_version" {
+		t.Errorf("the undo returned %v, want bad_version", err)
+	}
+}
+
+// Each case undoes the second transaction, which wrote /a/b.
+func TestUndoBlamesAnEarlierValueOnlyIfThereWasOne(t *testing.T) {
+	const lost, unknown = "the earlier value of /a/b", "whether there was already a znode at /a/b"
+	for name, tt := range map[string]struct {
+		steps         []string
+		withoutEvents bool
+		want          string
+	}{
+		"an added key":                 {[]string{"/a/c=", "/a/b=new", "/a/c", "evict"}, true, unknown},
+		"an added key that came again": {[]string{"/a=", "/a/b=new", "/a/b", "evict", "/a/b=new"}, false, unknown},
+		"a replaced key":               {[]string{"/a/b=old", "/a/b /a/b=new", "evict"}, false, lost},
+		"a changed key":                {[]string{"/a/b=old", "/a/b=new", "evict"}, true, lost},
+	} {
+		s := newUndoScene(t, largeHistory)
+		s.withoutEvents = tt.withoutEvents
+		s.play(tt.steps...)
+		_, err := s.undo(RevertRequest{Path: znode.MustPath("/a/b"), Transaction: 2})
+		if err == nil || !strings.Contains(ErrorOf(err).Detail, tt.want) {
+			t.Errorf("%s: the undo returned %v, want an error with %q", name, err, tt.want)
+		}
 	}
 }
 
@@ -260,6 +317,9 @@ func randomUndoOps(rng *rand.Rand) (ops []znode.Op) {
 	for range 1 + rng.IntN(3) {
 		path := randomUndoPath(rng)
 		data := strings.Repeat(fmt.Sprint(rng.IntN(3)), []int{0, 1, 1, 400}[rng.IntN(4)])
+		if rng.IntN(5) == 0 {
+			data = nullWord
+		}
 		forms := []string{"%s=%s", "%s=%s", "%s=%s", "%[1]s", "%[1]s", "%s %[1]s=%s", "%s +%[1]s=%s"}
 		if choice := rng.IntN(len(forms) + 1); choice < len(forms) {
 			ops = append(ops, parseOps(fmt.Sprintf(forms[choice], path, data))...)
@@ -294,14 +354,114 @@ func undoneZnode(before, after, current modelZnode) modelZnode {
 	if !after.exists || before.acl != after.acl {
 		want.acl = before.acl
 	}
-	isRecreatedParent := !after.exists && before.data == ""
+	isRecreatedParent := !after.exists && before.isBlank()
 	if !isRecreatedParent && (!after.exists || before.ttl != after.ttl) {
 		want.ttl = before.ttl
 	}
 	return want
 }
 
+// conflicts is the naive model of a conflict: a part that the transaction changed has changed again. A blank znode that was
+// recreated blank with the same ACL is the exception.
+func conflicts(before, after, current modelZnode) bool {
+	switch {
+	case before == after:
+		return false
+	case !after.exists:
+		return current.exists && !(before.isBlank() && current.isBlank() && before.acl == current.acl)
+	case !current.exists || current.data != after.data:
+		return true
+	}
+	return before.exists && (before.acl != after.acl && current.acl != after.acl || before.ttl != after.ttl && current.ttl != after.ttl)
+}
+
+// modelHistory has every state of a scene, and the paths that each transaction wrote and deleted, by zxid.
+type modelHistory struct {
+	states  []map[znode.Path]modelZnode
+	written [][]znode.Path
+	deleted [][]znode.Path
+	// aversions has the ACL versions of the last state.
+	aversions map[znode.Path]int64
+}
+
+// record adds the last transaction of s, unless it has been added already.
+func (h *modelHistory) record(s *undoScene) {
+	state := s.State()
+	if int(state.Zxid) < len(h.states) {
+		return
+	}
+	var written, deleted []znode.Path
+	if state.Zxid > 0 {
+		records, _ := state.History.After(state.Zxid - 1)
+		for record := range records {
+			for _, e := range record.Events {
+				if e.Type != znode.NodeChildrenChanged {
+					written = append(written, e.Path)
+				}
+				if e.Type == znode.NodeDeleted {
+					deleted = append(deleted, e.Path)
+				}
+			}
+		}
+	}
+	aversions := make(map[znode.Path]int64) // A change of an ACL has no event.
+	for n := range state.Tree.All() {
+		aversions[n.Path()] = int64(n.Stat().Aversion)
+		if aversions[n.Path()] > h.aversions[n.Path()] {
+			written = append(written, n.Path())
+		}
+	}
+	h.aversions = aversions
+	h.states = append(h.states, s.model())
+	h.written = append(h.written, written)
+	h.deleted = append(h.deleted, deleted)
+}
+
+// hasCause reports whether the model contains the reason that a refusal gives. Only the machine knows what it has evicted.
+func (h *modelHistory) hasCause(s *undoScene, r RevertRequest, refusal *Error) bool {
+	z := int(r.Transaction)
+	before, after, current := h.states[z-1], h.states[z], h.states[len(h.states)-1]
+	path := znode.MustPath(cmp.Or(refusal.Path, r.Path.String()))
+	says := func(text string) bool { return strings.Contains(refusal.Detail, text) }
+	wrote := func(matches func(znode.Path) bool) bool { return slices.ContainsFunc(h.written[z], matches) }
+	inScope := func(p znode.Path) bool { return p == r.Path || r.Recursive && r.Path.Covers(p) }
+	isTransient := func(p znode.Path) bool { return !before[p].exists && !after[p].exists }
+	isEvicted := func(at, depth int) bool {
+		_, err := s.State().Past(path, znode.AtZxid(znode.Zxid(at)), znode.Scope{Depth: depth})
+		return err != nil
+	}
+	hasGap := func(depth int) bool { return isEvicted(z-1, depth) || isEvicted(z, depth) }
+	switch {
+	case says("changed at zxid"):
+		if isEvicted(z, 0) { // Without the value that the transaction wrote, any later write conflicts.
+			return inScope(path) && slices.Contains(slices.Concat(h.written[z+1:]...), path)
+		}
+		isPending := func(p znode.Path) bool { return inScope(p) && before[p] != after[p] && before[p] != current[p] }
+		return inScope(path) && conflicts(before[path], after[path], current[path]) && wrote(isPending)
+	case says("has been deleted"):
+		isRestored := inScope(path) && before[path].exists && !after[path].exists && !isEvicted(z-1, 0)
+		needsParent := func(p znode.Path) bool { return inScope(p) && p.Parent() == path && before[p].exists }
+		return !current[path].exists && !isRestored && wrote(needsParent)
+	case says("as far as the history shows"):
+		return !wrote(func(p znode.Path) bool { return inScope(p) && !isTransient(p) }) || hasGap(r.scope().Depth)
+	case says("the earlier value of"):
+		return before[path].exists && slices.Contains(h.written[z], path) && isEvicted(z-1, 0)
+	case says("whether there was already a znode"):
+		return hasGap(0)
+	case says("a deleted child of"):
+		// Without events, the deletion of a znode counts as evidence that it had children.
+		isBelow := func(p znode.Path) bool { return path.Covers(p) && (p != path || s.withoutEvents) }
+		// A child that the transaction first created and then deleted is in no state, but the history can forget it too.
+		isNew := func(p znode.Path) bool { return isBelow(p) && !before[p].exists }
+		return wrote(isBelow) && hasGap(AnyDepth) || slices.ContainsFunc(h.deleted[z], isNew)
+	case says("is no longer known"):
+		return isEvicted(z-1, r.scope().Depth)
+	}
+	return false
+}
+
 // An undo that succeeds gives every znode the state that the model predicts, except at and below the znodes of which it warns.
+// An undo that is refused must give a reason that the model confirms.
 // The small histories evict constantly. With the large one, no undo may lack a version.
 func TestRandomUndosAreExactOrRefuseOrWarn(t *testing.T) {
 	var exact, expired, warned int
@@ -311,11 +471,10 @@ func TestRandomUndosAreExactOrRefuseOrWarn(t *testing.T) {
 		budget := []int64{4 << 10, 8 << 10, 16 << 10, largeHistory}[seed%4]
 		s := newUndoScene(t, budget)
 		s.withoutEvents = rng.IntN(2) == 0
-		states := []map[znode.Path]modelZnode{s.model()} // by zxid
+		var history modelHistory
 		for range 150 {
-			if int(s.State().Zxid) == len(states) {
-				states = append(states, s.model())
-			}
+			history.record(s)
+			states := history.states
 			last := len(states) - 1
 			if last == 0 || rng.IntN(2) == 0 {
 				s.Apply(&znode.Txn{Ops: randomUndoOps(rng)})
@@ -329,6 +488,8 @@ func TestRandomUndosAreExactOrRefuseOrWarn(t *testing.T) {
 			switch {
 			case budget == largeHistory && (hasExpired || err == nil && slices.ContainsFunc(plan.Skipped, isGap)):
 				t.Fatalf("seed %d: the undo %+v returned %+v, %v, want no gap in a history that has evicted nothing", seed, r, plan, err)
+			case err != nil && !history.hasCause(s, r, ErrorOf(err)):
+				t.Fatalf("seed %d: the undo %+v returned %v, but the model has no such cause", seed, r, err)
 			case hasExpired:
 				expired++
 				continue
