@@ -6,10 +6,14 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
+	"holt/tests/harness"
 	"holt/tests/tier"
 )
 
@@ -269,4 +273,65 @@ func TestAnEditDoesNotOverwriteTheDataOfAWipedCluster(t *testing.T) {
 	p.See("wiped or restored while you were editing")
 	p.Click("button", "Save…")
 	p.Within("dialog", "Changed by someone else").See("first seed", "mine", "second seed")
+}
+
+// A proxy is pointed at another cluster, and at first fails the requests for its configuration. The page stops naming the
+// first cluster, adopts the second one's banner and read-only mode, and keeps its draft.
+func TestThePageAdoptsTheConfigurationOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	staging := serve(t, harness.Env{"HOLT_UI_BANNER": "staging"})
+	production := serve(t, harness.Env{"HOLT_UI_BANNER": "blue:production", "HOLT_UI_READ_ONLY": "true"})
+	put(t, staging, "/app", "first")
+	put(t, production, "/app", "second")
+	front := startProxy(t, staging)
+	p := chromium.Open(t, front.URL+"/ui/#/tree/app", Options{})
+	p.See("staging", "first", "Live")
+	p.Click("button", "Edit")
+	p.Fill("Data of /app", "my draft")
+
+	var servesConfiguration atomic.Bool
+	next := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: production.HTTPAddr})
+	front.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		if r.URL.Path == "/ui/config.json" && !servesConfiguration.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		} else {
+			next.ServeHTTP(w, r)
+		}
+		return true
+	})
+	staging.Kill()
+	banner := p.Within("complementary", "This cluster")
+	banner.See("Unknown cluster")
+	servesConfiguration.Store(true)
+	banner.See("production")
+	p.Until("the title and the colour follow", `document.title.includes("production") && !!document.querySelector(".banner.blue")`)
+	p.See("This page is read-only.", "my draft")
+}
+
+// A file input fires cancel when its picker is cancelled, and when the same file is chosen again.
+func TestTheFilePickerDoesNotCloseItsDialog(t *testing.T) {
+	t.Parallel()
+	const cancelPicker = `document.querySelector("dialog [type=file]").dispatchEvent(new Event("cancel", {bubbles: true}))`
+	m := serve(t, nil)
+	put(t, m, "/app/mode", "old")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	p.Click("button", "Create child")
+	p.Fill("Name", "typed")
+	Eval[bool](p, cancelPicker)
+	p.Within("dialog", "Create a znode").Value("Name", "typed")
+	p.Press("Escape")
+	p.Gone("dialog", "Create a znode")
+
+	p.Click("button", "Import")
+	d := p.Within("dialog", "Import")
+	d.See("Choose a file")
+	Eval[bool](p, cancelPicker)
+	file := filepath.Join(t.TempDir(), "app.yaml")
+	for _, c := range []struct{ content, want string }{{"mode: [broken\n", "line 1"}, {"mode: corrected\n", "corrected"}} {
+		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p.Give("dialog input[type=file]", file)
+		d.See(c.want)
+	}
 }

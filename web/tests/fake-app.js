@@ -12,6 +12,9 @@ class Node {
   get nextSibling() {
     return this.parent.nodes[this.parent.nodes.indexOf(this) + 1] || null
   }
+  before(node) {
+    this.parent.insertBefore(node, this)
+  }
   contains(e) {
     return !!e && (e === this || this.contains(e.parent))
   }

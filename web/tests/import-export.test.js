@@ -135,3 +135,12 @@ test("cancelling an import after its last write still shows its result", async (
   open()
   assert.match(p.text() + p.shownMessages, /1 created/)
 })
+
+test("an export suggests its own path as the destination, unless one was typed", async (t) => {
+  const p = page(t, () => errorResponse(5, 404, "no_node"))
+  await openImport(p, line("/at/prod"))
+  assert.equal(p.control("To").value, "/at/prod")
+  p.enter("To", { value: "/staging" })
+  await choose(p, async () => new TextEncoder().encode(line("/at/test")).buffer)
+  assert.equal(p.control("To").value, "/staging")
+})
