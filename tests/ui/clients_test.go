@@ -3,6 +3,7 @@ package ui
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -72,4 +73,23 @@ func TestAZooKeeperSession(t *testing.T) {
 	p.AxeInBoth("a ZooKeeper session")
 	p.Go(m.URL + "/ui/#/tree/lock?tab=lock")
 	p.See("1 holding, 1 waiting.")
+}
+
+// A browser repeats a request whose connection has dropped, and the second one finds no session to end.
+func TestARepeatedRequestDoesNotReportThatNoSessionWasEnded(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	send(t, m, "", "POST", "/v1/sessions?timeout=10m", "")
+	b := startProxy(t, m)
+	b.intercept(func(_ http.ResponseWriter, r *http.Request, next http.Handler) bool {
+		if r.Method == http.MethodDelete {
+			next.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		return false
+	})
+	p := chromium.Open(t, b.URL+"/ui/#/cluster", Options{})
+	p.Click("button", "End sessions of 127.")
+	p.Within("dialog", "End sessions").Click("button", "End sessions")
+	p.See("No matching session is left.")
+	p.NotSee("0 sessions were ended")
 }
