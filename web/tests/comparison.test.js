@@ -161,3 +161,19 @@ test("a later event in a compared subtree makes the comparison stale until that 
   recordEvent("/b/late", "NodeCreated")
   assert.equal(c.isStale(), true, "creating /b/late did not make the comparison stale")
 })
+
+test("a difference keeps a short sample of each value, around the first difference", async () => {
+  const long = (middle) => "x".repeat(5000) + middle + "y".repeat(5000)
+  const server = new Server({
+    "/a": "", "/a/binary": { data: "/wAB", encoding: "base64" }, "/a/dir": "", "/a/dir/n": "5", "/a/long": long("1"),
+    "/b": "", "/b/binary": "", "/b/long": long("2"),
+  })
+  const { differences } = await compare(server, "/a", "/b")
+  const sample = (middle) => ({ data: "x".repeat(48) + middle + "y".repeat(47), type: "string" })
+  assert.deepEqual(Object.fromEntries(differences.map((d) => [d.at, d.values])), {
+    "/binary": { a: { size: 3 }, b: { data: "", type: "string" } },
+    "/dir": { a: null, b: null },
+    "/dir/n": { a: { data: "5", type: "number" }, b: null },
+    "/long": { a: sample("1"), b: sample("2") },
+  })
+})

@@ -1,15 +1,22 @@
 // Compares two trees as holt diff does. Both are streamed line by line in export order, and neither is held in memory.
 
 import { sameAcl } from "../connection/acl.js"
+import { bytesOf } from "../connection/api.js"
 import { isBelow, precedes } from "../connection/path.js"
 import { sameData, sameType, validateLine, localError } from "../connection/subtree.js"
+import { typeOf } from "../connection/types.js"
+import { commonPrefixLength } from "../widgets/data/excerpt.js"
+
+// The characters of a value that a difference keeps on each side of the first one that differs. A row shows fewer.
+const SAMPLE_REACH = 48
 
 /** The summary of a differing znode: enough to find it again and to detect later changes. An export file may lack
  * versions.
  * @typedef {{line: number, mode: string, children: number, version?: number, czxid?: number, aversion?: number, mtime?: number}} ZnodeSummary */
 /** A difference. at is the path relative to the roots, or "" for the roots themselves. what lists the attributes that
- * differ: data, type, mode, ttl, acl or counter.
- * @typedef {{change: "added" | "removed" | "changed", at: string, what: string[], a: ZnodeSummary | null, b: ZnodeSummary | null}} Difference */
+ * differ: data, type, mode, ttl, acl or counter. values has a sample of each side's value.
+ * @typedef {{change: "added" | "removed" | "changed", at: string, what: string[], a: ZnodeSummary | null,
+ *   b: ZnodeSummary | null, values: {a: Value | null, b: Value | null}}} Difference */
 /** A single znode or its whole subtree. @typedef {{at: string, alone: boolean}} Part */
 /** Whether to compare ephemerals and sequence counters. @typedef {{ephemerals: boolean, counters: boolean}} CompareOptions */
 
@@ -119,14 +126,16 @@ export async function compareTrees(a, b, report, yieldIfDue) {
     const pause = yieldIfDue()
     if (pause) await pause
     if (!b.node || (a.node && precedes(a.at, b.at))) {
-      report({ change: "removed", at: a.at, what: [], a: a.summary(), b: null })
+      report({ change: "removed", at: a.at, what: [], a: a.summary(), b: null, values: samples(a.node, null) })
       await a.advance()
     } else if (!a.node || precedes(b.at, a.at)) {
-      report({ change: "added", at: b.at, what: [], a: null, b: b.summary() })
+      report({ change: "added", at: b.at, what: [], a: null, b: b.summary(), values: samples(null, b.node) })
       await b.advance()
     } else {
       const what = differingAttributes(a.node, b.node, a.options)
-      report(what.length ? { change: "changed", at: b.at, what, a: a.summary(), b: b.summary() } : null)
+      report(what.length
+        ? { change: "changed", at: b.at, what, a: a.summary(), b: b.summary(), values: samples(a.node, b.node) }
+        : null)
       await a.advance()
       await b.advance()
     }
@@ -144,4 +153,23 @@ function differingAttributes(a, b, options) {
   if (!sameAcl(a.acl, b.acl)) what.push("acl")
   if (options.counters && (a.created || 0) !== (b.created || 0)) what.push("counter")
   return what
+}
+
+/** Returns the parts of two values around their first difference, so that a row needs no further read.
+ * @param {TreeLine | null} a @param {TreeLine | null} b */
+function samples(a, b) {
+  const areDifferentTexts = a?.encoding === "utf8" && b?.encoding === "utf8" && a.data !== b.data
+  const first = areDifferentTexts ? commonPrefixLength(a.data, b.data) : 0
+  return { a: a && sample(a, first), b: b && sample(b, first) }
+}
+
+/** Returns the text around an offset, the size of binary data, or null for a directory without data.
+ * @param {TreeLine} line @param {number} offset @returns {Value | null} */
+function sample(line, offset) {
+  const { data, encoding, stat } = line
+  if (!data && stat?.num_children) return null
+  if (data && encoding === "base64") return { size: bytesOf(line).length }
+  const part = data.slice(Math.max(0, offset - SAMPLE_REACH), offset + SAMPLE_REACH)
+  // A slice refers to the whole text, and would keep it in memory.
+  return { data: structuredClone(part), type: typeOf(line) }
 }
