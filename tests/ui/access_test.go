@@ -302,3 +302,28 @@ func TestAValueIsHiddenOnceAnACLClosesIt(t *testing.T) {
 	p.See("You have no permission to read this znode.")
 	p.NotSee("hunter2")
 }
+
+// The dialog of a policy asks before it discards edits. A removal stops if the policy that was to apply instead is gone.
+func TestPolicyDialogsLoseNeitherEditsNorProtection(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	for _, path := range []string{"/teams", "/teams/pay"} {
+		send(t, m, "root", "PUT", "/v1/policies"+path, `{"acl":[{"scheme":"group","id":"ops","perms":"cdrwa"}]}`)
+	}
+	p := chromium.Open(t, m.URL+"/ui/#/access", Options{})
+	signInAs(p, "root")
+	p.Click("button", "Edit the policy of /teams/pay")
+	p.Within("dialog", "Policy").Click("checkbox", "Edit data")
+	p.Answer(true)
+	p.Press("Escape")
+	p.Asked(1)
+
+	p.Click("button", "Remove the policy of /teams/pay")
+	d := p.Within("dialog", "Remove a policy")
+	d.See("The policy of /teams will apply")
+	send(t, m, "root", "DELETE", "/v1/policies/teams", "")
+	d.Click("button", "Remove")
+	d.See("The policies above this path have changed")
+	send(t, m, "root", "GET", "/v1/policies/teams/pay", "")
+}
