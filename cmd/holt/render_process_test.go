@@ -140,6 +140,33 @@ func TestRenderFinishesItsReloadAfterSIGTERM(t *testing.T) {
 	}
 }
 
+// A single render gets SIGTERM while its reload is starting a daemon. The daemon outlives holt only if holt succeeds.
+func TestAStoppedRenderKeepsItsDaemonOnlyAfterASuccess(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for reloadStatus, want := range map[string]int{"0": cli.ExitDone, "3": cli.ExitFailed} {
+		t.Run("the reload exits with "+reloadStatus, func(t *testing.T) {
+			t.Parallel()
+			const daemon = `sh -c 'echo $$ >daemon; until [ -e asked ] || [ ! -e daemon ]; do sleep 0.05; done; echo alive >answer'`
+			e := newScriptEnv(t, daemonize(daemon)+` >/dev/null 2>&1 & `+awaitRelease+`; exit `+reloadStatus)
+			e.write("t", "text")
+			p := e.start("holt render t -o out --reload 'sh program'")
+			e.awaitCounters("daemon")
+			p.Signal(syscall.SIGTERM)
+			time.Sleep(repeatTime)
+			e.write("released", "")
+			if status, _ := p.Exit(); status != want {
+				t.Fatalf("got status %d and %q, want %d", status, p.Output(), want)
+			}
+			e.write("asked", "")
+			awaitDeath(t, e.pidOf("daemon"))
+			if survived := fileText(filepath.Join(e.dir, "answer")) != ""; survived != (want == cli.ExitDone) {
+				t.Errorf("after status %d, the daemon has outlived holt: %t, want that only after a success", want, survived)
+			}
+		})
+	}
+}
+
 // timeout(1) sends a signal to its command and then to its group. That is not a second signal of the user's.
 func TestRenderTakesSignalsInQuickSuccessionForOne(t *testing.T) {
 	tier.Slow(t)

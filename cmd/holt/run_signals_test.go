@@ -41,6 +41,12 @@ func (e *scriptEnv) awaitCounters(names ...string) {
 	}
 }
 
+// pidOf returns the ID of a process that is ready for signals.
+func (e *scriptEnv) pidOf(name string) string {
+	pid, _, _ := strings.Cut(fileText(filepath.Join(e.dir, name)), "\n")
+	return pid
+}
+
 // signalsOf returns the names of the signals that a process has received so far.
 func (e *scriptEnv) signalsOf(name string) []string {
 	lines := strings.Fields(fileText(filepath.Join(e.dir, name)))
@@ -120,6 +126,7 @@ func stopEvents() []stopEvent {
 type countedProgram struct {
 	name, line string
 	plain      string   // the line without a nested holt, if it has one
+	around     string   // a wrapper that runs holt itself; such a row has only the signals for its first process
 	processes  []string // all of them receive a signal for the job
 	// underHolt and withoutHolt are the processes that receive a signal for the first process. Under holt, SIGINT always
 	// reaches all. The reference on supervised programs explains each difference.
@@ -163,6 +170,14 @@ func countedPrograms() []countedProgram {
 			name: "workers under a nested register", line: register + direct + " worker", plain: direct + " worker",
 			processes: pool, underHolt: server, withoutHolt: server, long: true,
 		},
+		{
+			name: "workers under a nested holt", line: "holt lock /y -- " + direct + " worker", plain: direct + " worker",
+			processes: pool, underHolt: server, withoutHolt: server,
+		},
+		{
+			name: "timeout around holt", around: "timeout 1h ", line: direct,
+			processes: server, underHolt: server, withoutHolt: server, repeats: true,
+		},
 	}
 }
 
@@ -171,12 +186,19 @@ func countedPrograms() []countedProgram {
 func TestEachProcessReceivesASignalOnce(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
+	forEachCell(t, testSignalCell)
+}
+
+// forEachCell runs a test for each combination of an event and a program.
+func forEachCell(t *testing.T, test func(*testing.T, stopEvent, countedProgram)) {
 	for _, event := range stopEvents() {
 		t.Run(event.name, func(t *testing.T) {
 			t.Parallel()
 			var cells sync.WaitGroup // They mostly wait, so -parallel should not limit them.
 			for _, program := range countedPrograms() {
-				cells.Go(func() { t.Run(program.name, func(t *testing.T) { testSignalCell(t, event, program) }) })
+				if program.around == "" || event.kind == toProcess {
+					cells.Go(func() { t.Run(program.name, func(t *testing.T) { test(t, event, program) }) })
+				}
 			}
 			cells.Wait()
 		})
@@ -188,7 +210,7 @@ func testSignalCell(t *testing.T, event stopEvent, program countedProgram) {
 	if program.long || awaitsExpiry {
 		tier.Long(t)
 	}
-	line := "holt lock /x -- " + program.line
+	line := program.around + "holt lock /x -- " + program.line
 	if !awaitsExpiry { // No lease may run out on a busy machine.
 		line = strings.ReplaceAll(line, " -- ", " --session-timeout 10m -- ")
 	}
@@ -217,7 +239,7 @@ func testSignalCell(t *testing.T, event stopEvent, program countedProgram) {
 	}
 	check("under holt", line, underHolt, false)
 	if event.kind != loss {
-		check("without holt", cmp.Or(program.plain, program.line), withoutHolt, program.repeats)
+		check("without holt", program.around+cmp.Or(program.plain, program.line), withoutHolt, program.repeats)
 	}
 }
 
@@ -228,7 +250,7 @@ func countSignals(t *testing.T, event stopEvent, line string, processes, recipie
 	e := newCounterEnv(t)
 	cause := event.start(e, line)
 	e.awaitCounters(processes...)
-	if strings.HasPrefix(line, "holt ") {
+	if strings.Contains(line, " /x ") {
 		time.Sleep(repeatTime) // holt forwards a signal that arrives while it is starting the program, wherever it came from.
 	}
 	began := time.Now()
@@ -240,14 +262,37 @@ func countSignals(t *testing.T, event stopEvent, line string, processes, recipie
 	e.write("released", "")
 	received := map[string][]string{}
 	for _, name := range processes {
-		pid, _, _ := strings.Cut(fileText(filepath.Join(e.dir, name)), "\n")
-		awaitDeath(t, pid)
+		awaitDeath(t, e.pidOf(name))
 		received[name] = e.signalsOf(name)
 		if event.signal != "SIGTERM" && time.Since(began) > cleanupTime { // On a busy machine, SIGTERM has become due.
 			received[name] = slices.DeleteFunc(received[name], func(sig string) bool { return sig == "SIGTERM" })
 		}
 	}
 	return received
+}
+
+// A script starts each program, and exits after the event. The program's processes survive every signal until holt kills
+// them. Each has received SIGTERM by then, however many processes lie between it and holt.
+func TestSIGTERMPrecedesSIGKILL(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	forEachCell(t, func(t *testing.T, event stopEvent, program countedProgram) {
+		if program.long || event.name != "SIGTERM" {
+			tier.Long(t)
+		}
+		e := newCounterEnv(t)
+		e.write("script", "trap 'exit 130' INT; "+program.line+" & wait") // A shell postpones SIGINT for a foreground command.
+		cause := event.start(e, program.around+"holt lock /x --session-timeout 18s -- sh script")
+		e.awaitCounters(program.processes...)
+		time.Sleep(repeatTime)
+		cause()
+		for _, name := range program.processes {
+			awaitDeath(t, e.pidOf(name))
+			if got := e.signalsOf(name); !slices.Contains(got, "SIGTERM") {
+				t.Errorf("the %s was killed after it had received %v, want SIGTERM first", name, got)
+			}
+		}
+	})
 }
 
 // holt watch forwards no signals, but stops its command. It must not add SIGTERM to a signal for the whole job.
@@ -355,6 +400,29 @@ func TestTheCleanupOfAServerBehindAScriptIsNotSignalled(t *testing.T) {
 	e.expectSignals("cleanup", "SIGINT")
 }
 
+// A cleanup is spared beyond half of the grace period, even if it starts in the same tick of /proc's clock as its SIGTERM
+// arrives. The server's trap starts it at once.
+func TestASlowCleanupIsNotSignalled(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, line := range []string{"sh server", "holt lock /y --session-timeout 10m -- sh server"} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			e := newCounterEnv(t)
+			e.write("server", `trap '`+counter+`cleanup; exit' TERM; sleep 300 & echo started; wait`)
+			p := e.start("holt lock /x --session-timeout 18s -- sh -c '" + line + "; exit'")
+			p.Await("started")
+			time.Sleep(repeatTime)
+			p.Signal(syscall.SIGTERM)
+			e.awaitCounters("cleanup")
+			awaitDeath(t, e.pidOf("cleanup"))
+			if got := e.signalsOf("cleanup"); len(got) > 0 {
+				t.Errorf("the cleanup received %v before the end of the grace period, want no signal", got)
+			}
+		})
+	}
+}
+
 // A process that has survived its script may not pass SIGTERM on. Those below it still get one before SIGKILL.
 func TestAProcessBelowASurvivorGetsSIGTERMBeforeSIGKILL(t *testing.T) {
 	tier.Slow(t)
@@ -383,6 +451,107 @@ func TestTimeoutStillKillsAfterAForwardedSignal(t *testing.T) {
 	if status, _ := p.Exit(); status != 137 {
 		t.Errorf("exit status %d, want 137", status)
 	}
+}
+
+// newTimeoutEnv returns an environment in which ./timeout is a copy of bash, which has no handler for SIGTERM. Its first
+// operand names its script, so both "./timeout 1h" and "./timeout -k 1m 1h" run the server.
+func newTimeoutEnv(t *testing.T) *scriptEnv {
+	t.Helper()
+	e := newCounterEnv(t)
+	e.run(`cp "$BASH" timeout`)
+	for _, script := range []string{"1h", "1m"} {
+		e.write(script, counter+"server; exit")
+	}
+	return e
+}
+
+// /proc shows no handler for the timeout of uutils, which waits in sigwait and passes the signal on. holt signals only its
+// command.
+func TestAPlainTimeoutWithoutAHandlerIsBypassed(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newTimeoutEnv(t)
+	p := e.start("holt lock /x --session-timeout 10m -- ./timeout 1h")
+	e.awaitCounters("server")
+	p.Signal(syscall.SIGTERM)
+	e.expectSignals("server", "SIGTERM")
+	e.write("released", "")
+	if status, _ := p.Exit(); status != 0 {
+		t.Errorf("exit status %d, want 0 from a timeout that has received no signal", status)
+	}
+}
+
+// With --kill-after, timeout(1) receives the signal. One without a handler may die and pass nothing on.
+func TestTheCommandOfATimeoutWithKillAfterAndNoHandlerIsSignalled(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newTimeoutEnv(t)
+	p := e.start("holt lock /x --session-timeout 10m -- sh -c './timeout -k 1m 1h; exit'")
+	e.awaitCounters("server")
+	p.Signal(syscall.SIGTERM)
+	e.expectSignals("server", "SIGTERM")
+	e.write("released", "")
+}
+
+// When its time is up, timeout(1) signals holt and then its own process group. That is one request to stop, so a worker's job
+// continues, and a registration drains. The kernel often merges the two signals, so the test also sends them itself.
+func TestTimeoutAroundHoltCountsAsOneSignal(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	ways := map[string]func(*scriptEnv, string) (cause func()){
+		"timeout": func(e *scriptEnv, line string) func() {
+			return signalProcess(syscall.SIGALRM)(e, "timeout 1h "+line)
+		},
+		"timeout --foreground at a terminal": func(e *scriptEnv, line string) func() {
+			term := e.startOnTerminal("set -m; timeout --foreground 1h " + line + " & read line; kill -ALRM $!; read line")
+			return func() { term.Type("\n") }
+		},
+		"two signals": func(e *scriptEnv, line string) func() {
+			p := e.start(line)
+			return func() {
+				p.Signal(syscall.SIGTERM)
+				time.Sleep(20 * time.Millisecond)
+				p.Signal(syscall.SIGTERM)
+			}
+		},
+	}
+	for way, start := range ways {
+		for _, subcommand := range []string{"queue work /jobs", "register /x --drain 1h"} {
+			t.Run(way+"/"+subcommand, func(t *testing.T) {
+				t.Parallel()
+				const trials = 3 // On a busy machine, the second signal can come late enough to count.
+				for range trials {
+					e := newCounterEnv(t)
+					cause := start(e, "holt "+subcommand+" --session-timeout 10m -- "+counter+"server")
+					e.awaitCounters("server")
+					cause()
+					time.Sleep(repeatTime)
+					if len(e.signalsOf("server")) == 0 {
+						return
+					}
+				}
+				t.Errorf("the server received a signal in each of %d trials, want none", trials)
+			})
+		}
+	}
+}
+
+// At a terminal, each Ctrl-C reaches the program directly, however quickly it repeats, and hides no later signal for holt.
+func TestAQuickSecondCtrlCHidesNoSignal(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newCounterEnv(t)
+	term := startForegroundJob(e, `sh -c 'echo $$ >holder; exec holt lock /x --session-timeout 10m -- `+counter+`server'`)
+	e.awaitCounters("server")
+	time.Sleep(repeatTime)
+	term.Type("\x03")
+	time.Sleep(50 * time.Millisecond)
+	term.Type("\x03")
+	e.awaitSignals("server", 1)
+	time.Sleep(cleanupTime)
+	before := len(e.signalsOf("server")) // On a busy machine, the kernel may have merged the two.
+	e.run("sh -c 'kill -INT " + e.pidOf("holder") + "'")
+	e.awaitSignals("server", before+1)
 }
 
 // The inner of two nested registrations follows its check and drains, while the outer one lasts until the server exits.

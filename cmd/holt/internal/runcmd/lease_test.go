@@ -7,9 +7,11 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/cmd/holt/internal/cli"
@@ -81,5 +83,35 @@ func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
 	if err == nil || !strings.Contains(cli.FormatError("lock", err), cause) || cli.ExitCode(err) == cli.ExitUnknown {
 		t.Errorf("acquireLease() = %v with the exit status %d, want an error that contains %q and a status other than %d (unknown outcome)",
 			err, cli.ExitCode(err), cause, cli.ExitUnknown)
+	}
+}
+
+func TestOnlyAQuickRepetitionOfASignalIsDropped(t *testing.T) {
+	const term, interrupt = syscall.SIGTERM, syscall.SIGINT
+	for _, test := range []struct {
+		name       string
+		interval   time.Duration
+		sent, want []os.Signal
+	}{
+		{"an echo", time.Millisecond, []os.Signal{term, term}, []os.Signal{term}},
+		{"a later signal", 2 * signalEchoTime, []os.Signal{term, term}, []os.Signal{term, term}},
+		{"another signal", time.Millisecond, []os.Signal{term, interrupt, term}, []os.Signal{term, interrupt, term}},
+		{"an echo does not extend the time", signalEchoTime * 2 / 3, []os.Signal{term, term, term}, []os.Signal{term, term}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			in := make(chan os.Signal, len(test.sent))
+			out := withoutEchoes(in, t.Context().Done())
+			for _, sig := range test.sent {
+				in <- sig
+				time.Sleep(test.interval)
+			}
+			var got []os.Signal
+			for len(out) > 0 {
+				got = append(got, <-out)
+			}
+			if !slices.Equal(got, test.want) {
+				t.Errorf("%s: withoutEchoes relayed %v, want %v", test.name, got, test.want)
+			}
+		})
 	}
 }
