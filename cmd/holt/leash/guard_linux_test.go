@@ -1,9 +1,15 @@
 package leash
 
 import (
+	"io"
+	"os"
 	"os/exec"
+	"runtime"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -66,5 +72,42 @@ func TestBackgroundWorkInAnotherSessionIsDistinguishedFromADaemon(t *testing.T) 
 				t.Errorf("onlyDaemonsRemain() = %t, want %t", got, test.daemon)
 			}
 		})
+	}
+}
+
+// A seccomp filter makes PR_SET_CHILD_SUBREAPER fail, as it does in some emulators. The command still runs.
+func TestAGuardianThatCannotAdoptOrphansWarns(t *testing.T) {
+	const numberOffset, firstArgumentOffset = 0, 16 // in struct seccomp_data
+	const load, skipUnlessEqual = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+	filter := []unix.SockFilter{
+		{Code: load, K: numberOffset},
+		{Code: skipUnlessEqual, K: unix.SYS_PRCTL, Jf: 3},
+		{Code: load, K: firstArgumentOffset},
+		{Code: skipUnlessEqual, K: unix.PR_SET_CHILD_SUBREAPER, Jf: 1},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EINVAL)},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	runtime.LockOSThread() // The filter applies to this thread and its children. The thread ends with the test.
+	_ = unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program))); errno != 0 {
+		t.Skipf("this system has no seccomp filters: %v", errno)
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	messages, stderr := newPipe(t)
+	r, err := Run(&Command{
+		Args:     []string{"true"},
+		Env:      os.Environ(),
+		Guardian: []string{self, Subcommand},
+		Stderr:   stderr,
+		Left:     func() time.Duration { return time.Hour },
+		Length:   time.Hour,
+	})
+	stderr.Close()
+	if text, _ := io.ReadAll(messages); r.Status != 0 || err != nil || !strings.Contains(string(text), "may outlive its lease") {
+		t.Errorf("Run() = %+v, %v with the messages %q, want status 0 and a warning", r, err, text)
 	}
 }
