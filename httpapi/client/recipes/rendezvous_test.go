@@ -106,3 +106,44 @@ func TestADeniedWithdrawalIsRepeated(t *testing.T) {
 		return err == nil && len(page.Children) == 0
 	})
 }
+
+// A withdrawal would be denied too, and would then be repeated for as long as the session lives.
+func TestARefusedEntryIsNotWithdrawn(t *testing.T) {
+	server, c := cluster(t)
+	s := session(t, c)
+	var deletions atomic.Int64
+	server.Before(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.URL.Path, "/step") {
+			return
+		}
+		if r.Method == http.MethodDelete {
+			deletions.Add(1)
+		}
+		w.Header().Set("Holt-Zxid", "0")
+		w.WriteHeader(http.StatusForbidden)
+		io.WriteString(w, `{"status":403,"code":"no_auth"}`)
+	})
+	if err := NewDoubleBarrier(s, "/step", 2).Enter(testContext(t)); !errors.Is(err, client.NoAuth) || deletions.Load() != 0 {
+		t.Errorf("Enter() = %v after %d deletions, want no_auth and no deletion", err, deletions.Load())
+	}
+}
+
+// The member creates the participant's znode, but its response is lost, and the retry is rejected.
+func TestAnEntryWithAnUnknownOutcomeIsWithdrawn(t *testing.T) {
+	server, c := cluster(t)
+	s := session(t, c)
+	server.Before(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/step/") && r.Method != http.MethodDelete {
+			w.Header().Set("Holt-Zxid", "0")
+			w.WriteHeader(http.StatusUnauthorized)
+			io.WriteString(w, `{"status":401,"code":"auth_failed"}`)
+		}
+	})
+	server.Lose(1)
+	if err := NewDoubleBarrier(s, "/step", 2).Enter(testContext(t)); !errors.Is(err, client.OutcomeUnknown) {
+		t.Fatalf("Enter() = %v, want outcome_unknown", err)
+	}
+	if page, err := c.Children(t.Context(), "/step", client.ChildrenQuery{}); err != nil || len(page.Children) != 0 {
+		t.Errorf("Children() = %+v, %v, want a barrier without participants", page, err)
+	}
+}
