@@ -1,7 +1,10 @@
 package clients
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -312,7 +315,7 @@ func (g *groupHistory) requireShownBy(d *driver) {
 
 // Transactions replace and update the members of a group, while each client's connection is cut at random. The events that
 // a client has missed then lack their data, because the history has no ephemerals. HOLT_TEST_SEED selects the changes and the
-// outages, although the timing still varies.
+// outages, although the timing still varies. Another group changes steadily, and is followed over a slow link.
 func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -348,7 +351,114 @@ func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
 				}
 			}
 		})
+		t.Run(fmt.Sprint("seed ", seed, " on a slow link"), func(t *testing.T) {
+			forLanguages(t, omitLayers(languages), func(t *testing.T, language string) { followOverASlowLink(t, m, language, seed) })
+		})
 	}
+}
+
+// followOverASlowLink changes a group steadily, with about half of what its client's link can carry. Reading the group takes
+// several seconds, and the changes of that time take longer than the client waits for a hidden event. The list must catch
+// up without further reads. Its age is counted in transactions, which a busy machine slows down too.
+func followOverASlowLink(t *testing.T, m *harness.Member, language string, seed uint64) {
+	const (
+		size, busy     = 200, 8 // the members, and those of them that change
+		bytesPerSecond = 8000
+		interval       = 100 * time.Millisecond
+		maxAge         = 20 // A list that has just been read is about three times as old.
+		maxReads       = 2
+	)
+	random := rand.New(rand.NewPCG(seed, 1))
+	group := &groupHistory{t: t, session: openSession(t, m.Client()), path: fmt.Sprintf("/%.2s%d", language, seed), members: map[string]string{}}
+	all := map[string]string{}
+	for i := range size {
+		all[fmt.Sprint("m", i)] = "0"
+	}
+	group.apply(all)
+	d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
+	var reads atomic.Int64
+	d.proxies.intercept(slowWatches(m, bytesPerSecond, &reads))
+	d.send("members", group.path)
+
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for step, current := 1, 0; current < 50; step++ { // current counts the steps in a row at which the list was young.
+		<-ticker.C
+		changes := map[string]string{}
+		for _, i := range random.Perm(busy)[:busy/2] {
+			changes[fmt.Sprint("m", i)] = fmt.Sprint(step)
+		}
+		group.apply(changes)
+		age := step + maxAge
+		if shown := d.printed("members"); len(shown) > 0 {
+			age = step - slices.Index(group.states, strings.Join(shown[len(shown)-1], " "))
+		}
+		current++
+		if age > maxAge {
+			current = 0
+		}
+		if reads.Load() > maxReads || step > 1200 {
+			t.Fatalf("after %d transactions and %d reads of the group, the list is %d transactions old; want at most %d reads and an age of at most %d",
+				step, reads.Load(), age, maxReads, maxAge)
+		}
+	}
+	t.Logf("the list caught up after %d transactions and %d reads", len(group.states), reads.Load())
+	group.requireShownBy(d)
+}
+
+// slowWatches returns a script that passes a member's streams on at a limited rate, and counts those that read a state. It ends
+// such a stream after the state, because the kernel's buffers would hide from the member that the client has fallen behind.
+func slowWatches(m *harness.Member, bytesPerSecond int, reads *atomic.Int64) script {
+	return func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.URL.Path != "/v1/watch" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		request, _ := http.NewRequestWithContext(r.Context(), http.MethodGet, m.URL+r.RequestURI, nil)
+		request.Header = r.Header.Clone()
+		request.Header.Del("Accept-Encoding")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		defer response.Body.Close()
+		var body io.Reader = response.Body
+		if r.Header.Get("Last-Event-ID") == "" {
+			reads.Add(1)
+			body = readState(response.Body)
+			response.Body.Close()
+		}
+		maps.Copy(w.Header(), response.Header)
+		w.WriteHeader(response.StatusCode)
+		const packetsPerSecond = 20
+		packet := make([]byte, bytesPerSecond/packetsPerSecond)
+		for free := time.Now(); ; {
+			n, err := body.Read(packet)
+			if time.Since(free) > time.Second/packetsPerSecond { // An idle link saves no capacity for later.
+				free = time.Now()
+			}
+			free = free.Add(time.Duration(n) * time.Second / time.Duration(bytesPerSecond))
+			time.Sleep(time.Until(free))
+			w.Write(packet[:n])
+			if http.NewResponseController(w).Flush() != nil || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// readState returns the messages of a stream up to and including its open event.
+func readState(stream io.Reader) io.Reader {
+	var state bytes.Buffer
+	open := false
+	for lines := bufio.NewScanner(stream); lines.Scan(); {
+		state.WriteString(lines.Text() + "\n")
+		if open && lines.Text() == "" {
+			break
+		}
+		open = open || lines.Text() == "event: open"
+	}
+	return &state
 }
 
 // scriptResumedStreams makes the driver reconnect, and responds to each stream that resumes at a position with an open event
@@ -371,6 +481,7 @@ func (d *driver) scriptResumedStreams(text string, stay bool) {
 }
 
 // If the event that would bring a new member's data never arrives, as when an ACL hides it, the client reads the group again.
+// An outage before its first read is no part of that read, and does not prolong the wait.
 func TestAMemberListDoesNotWaitForAHiddenEvent(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -379,14 +490,22 @@ func TestAMemberListDoesNotWaitForAHiddenEvent(t *testing.T) {
 		group := &groupHistory{t: t, session: openSession(t, m.Client()), path: "/" + language, members: map[string]string{}}
 		group.apply(map[string]string{"old": "1"})
 		d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
+		const outage = 10 * time.Second
+		d.proxies.set(sick)
 		d.send("members", group.path)
+		time.Sleep(outage)
+		d.proxies.set(healthy)
 		d.await("members", 1)
+		began := time.Now()
 		d.proxies.set(badGateway)
 		group.apply(map[string]string{"old": "", "new": "2"})
 		zxid := group.session.Client().Zxid()
 		d.scriptResumedStreams(fmt.Sprintf(`id: %d`+"\n"+`data: {"zxid":%[1]d,"events":[{"type":"NodeDeleted","path":"%s/old"},`+
 			`{"type":"NodeCreated","path":"%[2]s/new","superseded":true}]}`+"\n\n", zxid, group.path), true)
 		group.requireShownBy(d)
+		if waited := time.Since(began); waited > 2*outage {
+			t.Errorf("the list was held back for %v after an outage of %v, want about 2s", waited, outage)
+		}
 	})
 }
 

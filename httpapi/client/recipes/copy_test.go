@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/wire"
 )
 
 // emptyCopy returns a Copy of the root that follows nothing, and a function that applies one event to it.
@@ -103,4 +104,31 @@ func TestAListStaysWhileItsDataIsOmitted(t *testing.T) {
 		step("[{empty } {new 3}]", false, omitted)
 		step("[{empty } {new 3}]", true, omitted)
 	})
+}
+
+// The changes that were made during a slow read get twice its duration to arrive. An outage before the read does not count,
+// and later waits have their usual length.
+func TestTheWaitForOmittedDataStartsWellAfterASlowRead(t *testing.T) {
+	const readTime = 10 * time.Second
+	for idle, want := range map[time.Duration]time.Duration{0: 22 * time.Second, 15 * time.Second: 7 * time.Second, time.Minute: 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f, _ := emptyCopy(t)
+			expired := make(chan struct{})
+			pending := &backlog{state: tree{}, expire: func() { close(expired) }}
+			after := func(pause time.Duration, m client.Message) {
+				time.Sleep(pause)
+				must(t, f.handle(t.Context(), pending, &m))
+			}
+			after(time.Hour, client.Message{Kind: client.State, Znode: &wire.Written{Path: "/"}})
+			after(readTime, client.Message{Kind: client.State, Znode: &wire.Written{Path: "/a"}})
+			after(0, client.Message{Kind: client.Open})
+			after(0, client.Message{Kind: client.Changed, Events: []client.Event{{Type: "NodeCreated", Path: "/b", Data: []byte{}}}})
+			after(idle, client.Message{Kind: client.Changed, Events: []client.Event{{Type: "NodeDataChanged", Path: "/a", Superseded: true}}})
+			began := time.Now()
+			<-expired
+			if got := time.Since(began); got != want {
+				t.Errorf("%v after a read of %v, the wait took %v, want %v", idle, readTime, got, want)
+			}
+		})
+	}
 }
