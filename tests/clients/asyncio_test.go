@@ -103,6 +103,9 @@ func TestACutOffAsyncioLeaderIsCancelledBeforeItsSuccessorStarts(t *testing.T) {
 // Tasks are cancelled at random moments of every kind of call, while leaders fail and responses are lost. Afterwards, the
 // cluster has only the two sessions that the program keeps open, and nothing that they own. HOLT_TEST_SEED selects the
 // calls and the faults, although the timing still varies.
+//
+// Meanwhile, generators that hold locks are handed over, wrapped, left by break, or dropped after a cancellation or an
+// exception. None of their steps runs after a rival's grant, and a dropped hold is free after a collection.
 func TestCancelledAsyncioTasksLeaveNothingBehind(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -111,8 +114,9 @@ func TestCancelledAsyncioTasksLeaveNothingBehind(t *testing.T) {
 	}
 }
 
-// cancelTasks runs testdata/cancel_async.py, which prints "round" whenever it has cancelled each kind of call. After a line
-// of input, it stops, waits for its threads to end, and prints "quiet". At the end of its input, it closes its client.
+// cancelTasks runs testdata/cancel_async.py, which prints "round" whenever it has cancelled each kind of call and ended
+// each kind of reader. After a line of input, it stops, waits for its threads to end, and prints "quiet". At the end of its
+// input, it closes its client.
 func cancelTasks(t *testing.T, seed uint64) {
 	cluster := bin.NewSplit(t, 3, nil).Start()
 	var all proxies

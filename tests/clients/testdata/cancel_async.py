@@ -1,8 +1,10 @@
-"""Cancels every kind of call at random moments. asyncio_test.go describes the steps."""
+"""Cancels every kind of call at random moments, and ends generators' readers. asyncio_test.go describes the steps."""
 
 import asyncio
 import collections
 import contextlib
+import gc
+import itertools
 import random
 import sys
 import threading
@@ -11,6 +13,9 @@ import holt
 
 SESSION_TIMEOUT = 600  # Nothing expires during the test.
 TASKS = 8
+STEPS = 3
+READERS = list(itertools.product(["handed over", "cancelled", "left by break", "ended by an exception"], [False, True]))
+"""The ways in which the reader of a generator ends, and whether another generator wraps that one."""
 
 choices = random.Random(sys.argv[1])
 client = holt.AsyncClient(timeout=120, session_timeout=SESSION_TIMEOUT, name="cancelled")
@@ -68,10 +73,69 @@ async def cancel_at_random(kinds, stopping):
         with contextlib.suppress(asyncio.CancelledError):
             await task
         outcomes[name] += task.cancelled()
-        if outcomes.keys() == kinds.keys() and min(outcomes.values()) > 0:
+        if all(outcomes[each] for each in (*kinds, *READERS)):
             outcomes.clear()
             print("round", flush=True)
         await asyncio.sleep(0.01)
+
+
+async def locked_steps(path, history):
+    async with client.lock(path):
+        for step in range(STEPS):
+            history.append("step")
+            yield step
+
+
+async def wrap(source):
+    async for step in source:
+        yield step
+
+
+async def read_one_step(steps, ending, began):
+    cycle = [steps]  # A framework's objects keep a dropped generator until a collection.
+    cycle.append(cycle)
+    async for _ in steps:
+        began.set()
+        if ending == "left by break":
+            break
+        if ending == "ended by an exception":
+            raise ValueError("the step cannot be sent")
+        await asyncio.Future()
+
+
+async def end_a_reader(path, ending, wrapped):
+    """A generator holds a lock for which a rival waits. The lock lasts while it has a reader, and no longer."""
+
+    async def contend():
+        await began.wait()
+        async with client.lock(path):
+            history.append("rival")
+
+    history, began = [], asyncio.Event()
+    steps = wrap(locked_steps(path, history)) if wrapped else locked_steps(path, history)
+    reader, rival = asyncio.create_task(read_one_step(steps, ending, began)), asyncio.create_task(contend())
+    await began.wait()
+    await asyncio.sleep(choices.uniform(0, 0.1))
+    reader.cancel()
+    await asyncio.gather(reader, return_exceptions=True)
+    if ending == "handed over":
+        async for _ in steps:
+            await asyncio.sleep(choices.uniform(0.3, 1))
+    del steps, reader
+    for _ in range(120):
+        if (await asyncio.wait([rival], timeout=1))[0]:
+            break
+        gc.collect()
+    want = ["step"] * (STEPS if ending == "handed over" else 1) + ["rival"]
+    assert history == want, f"a reader was {ending} (wrapped: {wrapped}), and the history is {history}, want {want}"
+    await rival
+
+
+async def end_readers(number, stopping):
+    while not stopping.done():
+        await end_a_reader(f"/generators/{number}", *READERS[number])
+        outcomes[READERS[number]] += 1
+        await asyncio.sleep(choices.uniform(0, 1))
 
 
 async def threads_fall_to(count):
@@ -90,7 +154,10 @@ async def main():
     await within(client.take("/test/jobs"))  # This opens the session that the client's claims share.
     session = await client.session()
     stopping = asyncio.ensure_future(asyncio.to_thread(sys.stdin.readline))
-    await asyncio.gather(*(cancel_at_random(calls(session), stopping) for _ in range(TASKS)))
+    await asyncio.gather(
+        *(cancel_at_random(calls(session), stopping) for _ in range(TASKS)),
+        *(end_readers(number, stopping) for number in range(len(READERS))),
+    )
     await threads_fall_to(4)  # Each of the two sessions has two.
     print("quiet", flush=True)
     await asyncio.to_thread(sys.stdin.readline)
