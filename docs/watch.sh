@@ -40,7 +40,7 @@ print_messages() {
 follow_one_stream() {
 	# A sync finds a member that has caught up. Only a wiped cluster is then behind the position.
 	request /sync -X POST || return 0
-	if [ "$position" != invalid ] && [ "${position:-0}" -gt "$holt_zxid" ]; then
+	if [ "$position" != invalid ] && holt_is_later "${position:-0}" "$holt_zxid"; then
 		ask_for_reset
 	fi
 

@@ -52,9 +52,12 @@ func newRecipeShell(t *testing.T) *recipeShell {
 	return s
 }
 
-// inEveryShell runs a test in parallel for each shell that the recipes support, with a member of its own.
+// recipeShells are the commands that start the shells which the recipes support.
+var recipeShells = [][]string{{"dash"}, {"bash"}, {"busybox", "sh"}, {"zsh", "-f"}, {"ksh93"}, {"mksh"}}
+
+// inEveryShell runs a test in parallel for each of recipeShells, with a member of its own.
 func inEveryShell(t *testing.T, test func(t *testing.T, s *recipeShell, m *harness.Member)) {
-	for _, shell := range [][]string{{"bash"}, {"dash"}, {"busybox", "sh"}} {
+	for _, shell := range recipeShells {
 		t.Run(shell[0], func(t *testing.T) {
 			t.Parallel()
 			needs.Program(t, shell[0])
@@ -149,11 +152,13 @@ func TestShellRecipesKeepTheirInvariantsUnderFaults(t *testing.T) {
 		return nil
 	})
 	s.run(url, "holt create /visitors 0 && holt create /total 0")
-	workers := map[string]*harness.Process{"configure": s.start(url, "ID=0; repeat configure")}
+	workers := map[string]*harness.Process{"configure": s.start(url, "ID=0; until_stopped configure")}
 	for id := range copies {
 		s.start(url, fmt.Sprintf("follow /settings echo >followed%d", id))
 		for _, recipe := range []string{"counter", "lock", "election", "barrier", "queue"} {
-			script := fmt.Sprintf("ID=%d; repeat %s", id, recipe)
+			s.shell = recipeShells[len(workers)%len(recipeShells)]
+			needs.Program(t, s.shell[0])
+			script := fmt.Sprintf("ID=%d; until_stopped %s", id, recipe)
 			workers[script] = s.start(url, script)
 		}
 	}
@@ -228,17 +233,17 @@ func (s *recipeShell) checkInvariants(copies int) {
 func TestShellRecipesFailSafely(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	s.run(m.URL, "reuse_entry_path")
-	s.run(m.URL, `H=$H/wrong; ! pass /gate && ! follow /settings echo && ! acquire "" /lock me`)
-	for _, header := range []string{"ETag", "If-None-Match"} {
-		url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) { r.Header.Del(header) }, func(r *http.Response) error {
-			r.Header.Del(header)
-			return nil
-		})
-		s.run(url, "follow / echo 2>&1 | grep 'a proxy removes ETags'")
-	}
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, "reuse_entry_path")
+		s.run(m.URL, `H=$H/wrong; ! pass /gate && ! follow /settings echo && ! acquire "" /lock me`)
+		for _, header := range []string{"ETag", "If-None-Match"} {
+			url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) { r.Header.Del(header) }, func(r *http.Response) error {
+				r.Header.Del(header)
+				return nil
+			})
+			s.run(url, "follow / echo 2>&1 | grep 'a proxy removes ETags'")
+		}
+	})
 }
 
 // The shell function request refuses a body from standard input or a pipe, and accepts files and literal values. The
@@ -246,26 +251,26 @@ func TestShellRecipesFailSafely(t *testing.T) {
 func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	s.run(m.URL, "holt set /a old && mkfifo pipe && printf new >file")
-	for _, body := range []string{
-		"--data-binary @-", "-d@-", "--json @-", "--data-urlencode name@-", "-F 'name=<-'", "-d @/dev/stdin", "-d @/dev/fd/0",
-		"-d @pipe", "-T -", "-T-", "-sT -", "-T .", "--upload-file /dev/stdin", "-T pipe", "-K -",
-	} {
-		refused := `! request -XPUT ` + body + ` "$H/znodes/a" && [ "$error" = bad_arguments ]`
-		s.run(m.URL, `printf new | { `+refused+`; } && [ "$(holt get /a)" = old ]`)
-	}
-	for body, want := range map[string]string{
-		"--data-binary @file": "new",
-		"-T file":             "new",
-		"--data-raw @-":       "@-",
-		"-d -":                "-",
-		"-d a@-":              "a@-",
-		"-d @/dev/null":       "",
-	} {
-		s.run(m.URL, `holt set /a old && request -XPUT `+body+` "$H/znodes/a" && [ "$(holt get /a)" = '`+want+`' ]`)
-	}
+	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, "holt set /a old && mkfifo pipe && printf new >file")
+		for _, body := range []string{
+			"--data-binary @-", "-d@-", "--json @-", "--data-urlencode name@-", "-F 'name=<-'", "-d @/dev/stdin", "-d @/dev/fd/0",
+			"-d @pipe", "-T -", "-T-", "-sT -", "-T .", "--upload-file /dev/stdin", "-T pipe", "-K -",
+		} {
+			refused := `! request -XPUT ` + body + ` "$H/znodes/a" && [ "$error" = bad_arguments ]`
+			s.run(m.URL, `printf new | { `+refused+`; } && [ "$(holt get /a)" = old ]`)
+		}
+		for body, want := range map[string]string{
+			"--data-binary @file": "new",
+			"-T file":             "new",
+			"--data-raw @-":       "@-",
+			"-d -":                "-",
+			"-d a@-":              "a@-",
+			"-d @/dev/null":       "",
+		} {
+			s.run(m.URL, `holt set /a old && request -XPUT `+body+` "$H/znodes/a" && [ "$(holt get /a)" = '`+want+`' ]`)
+		}
+	})
 }
 
 // The manual's shell functions increment and add_one add 1 to a stored integer. For other text, they fail and leave the
@@ -273,17 +278,17 @@ func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
 func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	const script = `holt set /visitors -- '%s' && %s && [ "$(holt get /visitors)" = '%s' ]`
-	for _, recipe := range []string{"increment", "add_one /visitors"} {
-		for old, want := range map[string]string{"-5": "-4", "-1": "0", "010": "11", "41\n": "42", "9007199254740992": "9007199254740993"} {
-			s.run(m.URL, fmt.Sprintf(script, old, recipe, want))
+	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
+		const script = `holt set /visitors -- '%s' && %s && [ "$(holt get /visitors)" = '%s' ]`
+		for _, recipe := range []string{"increment", "add_one /visitors"} {
+			for old, want := range map[string]string{"-5": "-4", "-1": "0", "010": "11", "41\n": "42", "9007199254740992": "9007199254740993"} {
+				s.run(m.URL, fmt.Sprintf(script, old, recipe, want))
+			}
+			for _, text := range []string{"", "abc", "null", "length", "1 2", "1.5", "a[$(echo 0)]"} {
+				s.run(m.URL, fmt.Sprintf(script, text, "! "+recipe, text))
+			}
 		}
-		for _, text := range []string{"", "abc", "null", "length", "1 2", "1.5", "a[$(echo 0)]"} {
-			s.run(m.URL, fmt.Sprintf(script, text, "! "+recipe, text))
-		}
-	}
+	})
 }
 
 // A script starts the background keepalive loop of docs/tutorial.md and exits, after which its session expires. A loop
@@ -527,61 +532,94 @@ func TestTheManualPipesNothingIntoAShellAndImportsNoFailedExport(t *testing.T) {
 func TestShellTakeRenewsALateClaimBeforeItRunsItsCommand(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	m := bin.NewMember(t, "a").Start().Ready()
-	var renewed atomic.Bool
-	url := startBalancer(t, []*harness.Member{m}, shortenWait, func(r *http.Response) error {
-		switch r.Request.Method + " " + r.Request.URL.Path {
-		case "POST /v1/claims/jobs":
-			time.Sleep(4 * time.Second)
-		case "PUT /v1/claims/jobs/item-0000000000":
-			renewed.Store(true)
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		var renewed atomic.Bool
+		url := startBalancer(t, []*harness.Member{m}, shortenWait, func(r *http.Response) error {
+			switch r.Request.Method + " " + r.Request.URL.Path {
+			case "POST /v1/claims/jobs":
+				time.Sleep(4 * time.Second)
+			case "PUT /v1/claims/jobs/item-0000000000":
+				renewed.Store(true)
+			}
+			return nil
+		})
+		s.run(url, `claim_seconds=29; put /jobs sweep && take /jobs echo >done`)
+		if got := s.read("done"); got != "sweep\n" || !renewed.Load() {
+			t.Errorf("the command printed %q with a renewed claim = %t, want sweep after a renewal", got, renewed.Load())
 		}
-		return nil
 	})
-	s := newRecipeShell(t)
-	s.run(url, `claim_seconds=29; put /jobs sweep && take /jobs echo >done`)
-	if got := s.read("done"); got != "sweep\n" || !renewed.Load() {
-		t.Errorf("the command printed %q with a renewed claim = %t, want sweep after a renewal", got, renewed.Load())
-	}
 }
 
 // The process that renews the claim is not among the children for which the job waits.
 func TestShellTakeFinishesAJobThatCallsWait(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	m := bin.NewMember(t, "a").Start().Ready()
-	s := newRecipeShell(t)
-	s.run(m.URL, `job() { echo "$1" & wait; }; put /jobs sweep && take /jobs job >done`)
-	if got := s.read("done"); got != "sweep\n" {
-		t.Errorf("the job printed %q, want sweep", got)
-	}
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `job() { echo "$1" & wait; }; put /jobs sweep && take /jobs job >done`)
+		if got := s.read("done"); got != "sweep\n" {
+			t.Errorf("the job printed %q, want sweep", got)
+		}
+	})
+}
+
+// The claim of a long job is renewed, and the process that renews it ends with the job.
+func TestShellTakeRenewsItsClaimDuringAJob(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		url := startBalancer(t, []*harness.Member{m}, shortenWait, func(r *http.Response) error {
+			if r.Request.Method != http.MethodPut || s.read("started") == "" {
+				return nil
+			}
+			return os.WriteFile(filepath.Join(s.dir, "renewed"), nil, 0o600)
+		})
+		s.run(url, `set -e
+			sleep() { command sleep 0.2; }
+			job() { echo yes >started; until [ -e renewed ]; do sleep 1; done; }
+			put /jobs sweep
+			take /jobs job
+			while grep -qs '^State:.[^Z]' "/proc/$renewer/status"; do sleep 1; done`)
+	})
+}
+
+// A zxid can have more than the 32 bits of mksh's arithmetic. The script requires the highest one that it has seen.
+func TestShellRequestComparesWholeZxids(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `set -e
+			holt_curl_version='curl 8.0.0'
+			curl() { cat >/dev/null; printf '|0|0|200||%s' "$sent"; }
+			for sent in 9 2147483648 4294967301 10; do request /znodes/a; done
+			[ "$holt_highest_zxid" = 4294967301 ]`)
+	})
 }
 
 // The script replaces date, so that each response about a claim seems to take 40 s of the claim's 60 s.
 func TestShellTakeStartsNoCommandWithoutEnoughOfItsClaim(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	m := bin.NewMember(t, "a").Start().Ready()
-	for queue, acl := range map[string]string{"/late": "cdrwa", "/refused": "cdr"} {
-		s := newRecipeShell(t)
-		s.run(m.URL, `H=$HOLT_ENDPOINTS/v1
-			echo 0 >clock
-			date() { cat clock; }
-			curl() {
-				case $* in */claims/*) plus "$(date)" 40 >next && mv next clock ;; esac
-				for argument; do
-					shift
-					case $argument in *ttl=*) argument="$argument&acl=world:anyone:$permissions" ;; esac
-					set -- "$@" "$argument"
-				done
-				command curl "$@"
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		for queue, acl := range map[string]string{"/late": "cdrwa", "/refused": "cdr"} {
+			s.run(m.URL, `H=$HOLT_ENDPOINTS/v1
+				echo 0 >clock
+				date() { cat clock; }
+				curl() {
+					case $* in */claims/*) plus "$(date)" 40 >next && mv next clock ;; esac
+					for argument; do
+						shift
+						case $argument in *ttl=*) argument="$argument&acl=world:anyone:$permissions" ;; esac
+						set -- "$@" "$argument"
+					done
+					command curl "$@"
+				}
+				permissions=$2
+				put "$1" sweep && ! take "$1" echo >done 2>errors`, queue, acl)
+			if got, errs := s.read("done"), s.read("errors"); got != "" || !strings.Contains(errs, "was not started") {
+				t.Errorf("%s: the command printed %q and take %q, want the command not to start", queue, got, errs)
 			}
-			permissions=$2
-			put "$1" sweep && ! take "$1" echo >done 2>errors`, queue, acl)
-		if got, errs := s.read("done"), s.read("errors"); got != "" || !strings.Contains(errs, "was not started") {
-			t.Errorf("%s: the command printed %q and take %q, want the command not to start", queue, got, errs)
 		}
-	}
+	})
 }
 
 // Before curl 7.84, request needs the option -D itself.

@@ -44,7 +44,7 @@ var scriptScenarios = []struct {
 
 // runScriptScenarios runs each scenario in one shell. Consecutive values of round give it different shells.
 func runScriptScenarios(t *testing.T, curl string, tls bool, round int) {
-	shells := []string{"dash", "bash", "busybox"}
+	shells := []string{"dash", "bash", "busybox", "ksh93", "mksh"} // These can be the /bin/sh that the scripts name.
 	for i, scenario := range scriptScenarios {
 		tools := scriptTools{curl: curl, shell: shells[(i+round)%len(shells)], tls: tls}
 		t.Run(scenario.name+" in "+tools.shell, func(t *testing.T) {
@@ -82,12 +82,12 @@ func TestScriptsWithOtherCurls(t *testing.T) {
 	}
 }
 
-// The examples of recipePages print the output shown when they run in BusyBox and zsh. TestTheExamplesOfTheManual
-// covers bash.
+// The examples of recipePages print the output shown when they run in BusyBox, zsh, ksh93 and mksh.
+// TestTheExamplesOfTheManual covers bash.
 func TestTheRecipePagesWorkInOtherShells(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	for shell, options := range map[string]string{"busybox": "", "zsh": "-f -o extendedglob -o noclobber"} {
+	for shell, options := range map[string]string{"busybox": "", "zsh": "-f -o extendedglob -o noclobber", "ksh93": "", "mksh": ""} {
 		t.Run(shell, func(t *testing.T) {
 			t.Parallel()
 			runRecipePages(t, scriptTools{curl: "curl", shell: shell}, bin, options)

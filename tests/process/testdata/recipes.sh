@@ -1,7 +1,7 @@
 # Workloads for recipes_test.go, which combines them with docs/recipes.sh. Each records its results in files, and
 # fails if it sees a violation. ID distinguishes the copies: copy 0 uses the holt command, and the others use curl.
 
-repeat() {
+until_stopped() {
 	round=0
 	until [ -e stop ]; do
 		round=$((round + 1))
