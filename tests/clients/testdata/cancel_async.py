@@ -8,6 +8,7 @@ import itertools
 import random
 import sys
 import threading
+import traceback
 
 import holt
 
@@ -133,7 +134,11 @@ async def end_a_reader(path, ending, wrapped):
 
 async def end_readers(number, stopping):
     while not stopping.done():
-        await end_a_reader(f"/generators/{number}", *READERS[number])
+        try:
+            await end_a_reader(f"/generators/{number}", *READERS[number])
+        except AssertionError:
+            traceback.print_exc()  # asyncio.run would first wait for the thread that reads the input.
+            raise
         outcomes[READERS[number]] += 1
         await asyncio.sleep(choices.uniform(0, 1))
 
