@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/base64"
+	"strings"
 	"testing"
 	"time"
 )
@@ -61,6 +63,48 @@ func TestExpiresReturnsTheEarliestExpiryInTheCertificateChain(t *testing.T) {
 		}
 		if got := s.Expires(); !got.Equal(tt.want.NotAfter) {
 			t.Errorf("%s: Expires() = %v, want %v, the expiry of %s", tt.name, got, tt.want.NotAfter, NameOf(tt.want))
+		}
+	}
+}
+
+// A client keeps its certificate while the chain of the renewed one is incomplete, unless its own was no better.
+func TestRereadRefusesANewlyTruncatedChain(t *testing.T) {
+	f, ca := newCertDir(t), authority(t)
+	f.CA = ""
+	for start, wantErr := range map[string]bool{"sound": true, "truncated": false} {
+		f.install(ca, start)
+		first, err := f.Read()
+		if err != nil {
+			t.Fatalf("Read() of a %s chain = %v, want no error", start, err)
+		}
+		f.install(ca, "truncated")
+		if _, err := f.Reread(first); (err != nil) != wantErr {
+			t.Errorf("Reread() of a truncated chain after a %s one = %v, want an error: %t", start, err, wantErr)
+		}
+	}
+}
+
+func TestReadDoesNotPrintAKeyThatIsGivenAsAPath(t *testing.T) {
+	f := newCertDir(t)
+	_, key := f.issue(authority(t), For{Name: "m1", Life: time.Hour})
+	lines := strings.Split(strings.TrimSpace(string(key)), "\n")
+	encoded := base64.StdEncoding.EncodeToString(key)
+	for form, value := range map[string]string{
+		"PEM":                     string(key),
+		"PEM on one line":         strings.Join(lines, `\n`),
+		"PEM in base64":           encoded,
+		"PEM without its markers": strings.Join(lines[1:len(lines)-1], "\n"),
+	} {
+		for _, files := range []Files{{Cert: f.Cert, Key: value}, {Cert: value, Key: f.Key}, {CA: value}} {
+			_, err := files.Read()
+			if err == nil || strings.Contains(err.Error(), lines[1]) || strings.Contains(err.Error(), encoded) || !strings.Contains(err.Error(), "path of a file") {
+				t.Errorf("Read() with %s as a path = %v, want an error that asks for a path and omits the value", form, err)
+			}
+		}
+	}
+	for _, path := range []string{"keys", "MAA=", "/no/such/key"} { // These are valid base64 too.
+		if _, err := (Files{Cert: f.Cert, Key: path}).Read(); err == nil || !strings.Contains(err.Error(), path) {
+			t.Errorf("Read() with the missing key %s = %v, want an error that names it", path, err)
 		}
 	}
 }

@@ -111,6 +111,84 @@ func testFilesThatChange(t *testing.T) {
 	}
 }
 
+// A reload adds no flaw to the certificate in use, and reports the file that it refuses. A start accepts every flaw.
+func TestReloadKeepsTheBetterCertificate(t *testing.T) {
+	for _, tt := range []struct {
+		start, next string
+		wantLog     string // empty if the replacement is loaded
+	}{
+		{"sound", "truncated", "truncated"},
+		{"sound", "truncated in its first line", "truncated"},
+		{"sound", "expired", "expired at"},
+		{"sound", "for clients", "serverAuth"},
+		{"truncated", "expired", "expired at"},
+		{"truncated", "for clients", "serverAuth"},
+		{"expired", "for clients", "serverAuth"},
+		{"sound", "sound", ""},
+		{"sound", "not valid yet", ""},
+		{"sound", "with an expired CA", ""},
+		{"truncated", "truncated", ""},
+		{"truncated", "sound", ""},
+		{"expired", "expired", ""},
+		{"expired", "truncated", ""},
+		{"for clients", "for clients", ""},
+		{"for clients", "sound", ""},
+	} {
+		t.Run(tt.start+" to "+tt.next, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, ca := newCertDir(t), authority(t)
+				f.CA = ""
+				f.install(ca, tt.start)
+				var logged testutil.Buffer
+				k, err := Keep(f.Files, nil, slog.New(slog.NewTextHandler(&logged, nil)))
+				if err != nil {
+					t.Fatalf("Keep() = %v, want it to accept the certificate", err)
+				}
+				go k.Run(t.Context())
+				first := k.Now()
+				f.install(ca, tt.next)
+				time.Sleep(2 * RereadEvery)
+				synctest.Wait()
+				got, wantReload := logged.String(), tt.wantLog == ""
+				if reloaded := k.Now() != first; reloaded != wantReload || strings.Contains(got, "reloaded the") != wantReload || !strings.Contains(got, tt.wantLog) {
+					t.Errorf("reloaded = %t, want %t and %q in the log: %s", reloaded, wantReload, tt.wantLog, got)
+				}
+			})
+		})
+	}
+}
+
+// install writes a key, and a chain of two certificates that is in the given state.
+func (f certDir) install(ca *Authority, state string) {
+	f.t.Helper()
+	issue, of := ca.IssueMember, For{Name: "m1", Life: time.Minute}
+	issuer := encodeCert(ca.cert.Raw)
+	switch state {
+	case "truncated":
+		issuer = issuer[:len(issuer)/2]
+	case "truncated in its first line":
+		issuer = issuer[:len("-----BEGIN CERT")]
+	case "expired":
+		of.From = time.Now().Add(-time.Hour)
+	case "not valid yet":
+		of.From = time.Now().Add(time.Minute)
+	case "for clients":
+		issue = ca.IssueClient
+	case "with an expired CA":
+		expired, err := NewAuthority("elm", -time.Minute)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		issuer = append(issuer, encodeCert(expired.cert.Raw)...)
+	}
+	cert, key, err := issue(of)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.write(f.Cert, append(cert, issuer...))
+	f.write(f.Key, key)
+}
+
 func mustPair(t *testing.T, cert, key []byte) tls.Certificate {
 	t.Helper()
 	pair, err := tls.X509KeyPair(cert, key)

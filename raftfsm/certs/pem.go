@@ -3,6 +3,8 @@ package certs
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/asn1"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -56,4 +58,32 @@ func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
 		return nil, errors.New("there is no certificate in PEM format (-----BEGIN CERTIFICATE-----)")
 	}
 	return all, nil
+}
+
+// checkChain returns an error if a certificate in the contents of a file is truncated or malformed.
+func checkChain(contents []byte) error {
+	text := normalizePEM(contents)
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	if last := lines[len(lines)-1]; strings.HasPrefix(last, "-----") && strings.HasPrefix("-----BEGIN CERTIFICATE-----", last) {
+		return errors.New("its last certificate is truncated")
+	}
+	_, err := parseCertificates(text)
+	return err
+}
+
+// isFileContents reports whether a supposed path is really a key or a certificate: PEM text, the same in base64 as in a
+// Kubernetes Secret, or the lines between its markers.
+func isFileContents(path string) bool {
+	const marker = "-----BEGIN"
+	if strings.Contains(path, marker) {
+		return true
+	}
+	decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(path), ""))
+	if err != nil {
+		return false
+	}
+	var fields []asn1.RawValue
+	rest, err := asn1.Unmarshal(decoded, &fields)
+	isDER := err == nil && len(rest) == 0 && len(fields) >= 3 // Every format of a key or a certificate has at least three.
+	return isDER || bytes.Contains(decoded, []byte(marker))
 }
