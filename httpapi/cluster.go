@@ -217,11 +217,12 @@ func (a *API) postUpgrade(req *request) error {
 
 // changeMembership runs a membership change with the timeout of a write.
 func (req *request) changeMembership(f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(req.writeContext(), req.api.settings.WriteWait)
-	defer cancel()
+	ctx := req.writeContext()
 	if err := req.api.service.ConfirmLogin(ctx, &req.caller); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, req.api.settings.WriteWait)
+	defer cancel()
 	err := f(ctx)
 	if errors.Is(err, command.ErrUnknown) {
 		// Membership changes are idempotent, so the usual advice about idempotency keys does not apply.

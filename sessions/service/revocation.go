@@ -20,8 +20,12 @@ const RevocationInterval = 500 * time.Millisecond
 // A member that has been cut off, paused or far behind may have missed a revocation. It first catches up, for at most
 // Settings.WriteWait. An error always means that nothing was applied.
 func (s *Service) ConfirmLogin(ctx context.Context, c *Caller) error {
+	return s.confirmLoginWithin(ctx, c, s.settings.WriteWait)
+}
+
+func (s *Service) confirmLoginWithin(ctx context.Context, c *Caller, wait time.Duration) error {
 	if c.Identity.DependsOnAccounts() && !s.hasRecentState() {
-		ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
+		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		if _, err := s.reader.Linearizable(ctx); err != nil {
 			return err
