@@ -1,0 +1,21 @@
+"""A client that is configured by its environment. certificates_test.go describes the commands."""
+
+import os
+import sys
+
+import holt
+
+client = holt.Client.from_env(timeout=60, session_timeout=60)
+os.chdir("/")  # The variables may have relative paths.
+locks = []
+
+for line in sys.stdin:
+    command, path, data, key = [*line.split(), None, None][:4]
+    try:
+        if command == "lock":
+            locks.append(client.lock(path))
+        else:
+            client.create(path + "/n-", data, sequential=True, key=key)
+        print("ok" if all(lock.held for lock in locks) else "lost")
+    except holt.HoltError as error:
+        print(error.code, repr(str(error)))
