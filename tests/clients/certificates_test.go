@@ -2,11 +2,14 @@ package clients
 
 import (
 	"bufio"
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"io"
@@ -26,7 +29,6 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/certs"
 	"holt/tests/harness"
 )
 
@@ -150,30 +152,40 @@ func (f pemFiles) write(t *testing.T, dir string) {
 
 // testCA issues the certificates of servers and clients.
 type testCA struct {
-	*certs.Authority
 	t    *testing.T
+	pair *tls.Certificate
 	text string
 }
 
 func newTestCA(t *testing.T, name string) testCA {
-	ca, err := certs.NewAuthority(name, 24*time.Hour)
-	check(t, err)
-	text, _, err := ca.PEM()
-	check(t, err)
-	return testCA{ca, t, string(text)}
+	pair := issue(t, name, true, nil)
+	return testCA{t, pair, encodePEM("CERTIFICATE", pair.Leaf.Raw)}
+}
+
+func encodePEM(kind string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+}
+
+// sign returns a certificate and its new key in PEM.
+func (ca testCA) sign(name string, expiry time.Time, addresses ...net.IP) (cert, key string) {
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	check(ca.t, err)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: addresses, NotBefore: time.Now().Add(-time.Hour), NotAfter: expiry}
+	certDER, err := x509.CreateCertificate(rand.Reader, template, ca.pair.Leaf, private.Public(), ca.pair.PrivateKey)
+	check(ca.t, err)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	check(ca.t, err)
+	return encodePEM("CERTIFICATE", certDER), encodePEM("PRIVATE KEY", keyDER)
 }
 
 // client returns the files of a holder with the given common name.
 func (ca testCA) client(name string) pemFiles {
-	cert, key, err := ca.IssueClient(certs.For{Name: name, Life: time.Hour})
-	check(ca.t, err)
-	return pemFiles{"ca.crt": ca.text, "app.crt": string(cert), "app.key": string(key)}
+	cert, key := ca.sign(name, time.Now().Add(time.Hour))
+	return pemFiles{"ca.crt": ca.text, "app.crt": cert, "app.key": key}
 }
 
-func (ca testCA) server(hosts ...string) (cert, key []byte) {
-	cert, key, err := ca.IssueMember(certs.For{Name: "server", Hosts: hosts, Life: time.Hour})
-	check(ca.t, err)
-	return cert, key
+func (ca testCA) server(address string) (cert, key string) {
+	return ca.sign("server", time.Now().Add(time.Hour), net.ParseIP(address))
 }
 
 // tlsFront terminates TLS for a plaintext member, and records the client certificate of each write.
@@ -209,7 +221,8 @@ func startTLSFront(t *testing.T, ca testCA) *tlsFront {
 }
 
 func (f *tlsFront) presentCertificateOf(ca testCA) {
-	pair, err := tls.X509KeyPair(ca.server("127.0.0.1"))
+	cert, key := ca.server("127.0.0.1")
+	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
 	check(ca.t, err)
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert}
 	config.SetSessionTicketKeys([][32]byte{sha256.Sum256(pair.Leaf.Raw)}) // As on a member, a new certificate ends resumptions.
@@ -223,7 +236,7 @@ func (f *tlsFront) record(r *http.Request) (step func(http.ResponseWriter)) {
 	if r.Header.Get("Idempotency-Key") == "" {
 		return nil
 	}
-	f.seen = append(f.seen, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.TLS.PeerCertificates[0].Raw})))
+	f.seen = append(f.seen, encodePEM("CERTIFICATE", r.TLS.PeerCertificates[0].Raw))
 	if len(f.script) > 0 {
 		step, f.script = f.script[0], f.script[1:]
 	}
@@ -242,10 +255,24 @@ func (f *tlsFront) wantAttempts(t *testing.T, situation string, want ...pemFiles
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !slices.EqualFunc(f.seen, want, func(seen string, files pemFiles) bool { return seen == files["app.crt"] }) {
-		t.Errorf("%s, the attempts had these certificates:\n%s\nwant those of %d others", situation, strings.Join(f.seen, ""), len(want))
+	var wanted []string
+	for _, files := range want {
+		wanted = append(wanted, files["app.crt"])
+	}
+	if !slices.Equal(f.seen, wanted) {
+		t.Errorf("%s, the attempts had the certificates %s, want %s", situation, describeCertificates(f.seen), describeCertificates(wanted))
 	}
 	f.seen = nil
+}
+
+// describeCertificates returns the common name and the serial number of each certificate.
+func describeCertificates(texts []string) (names []string) {
+	for _, text := range texts {
+		block, _ := pem.Decode([]byte(text))
+		cert, _ := x509.ParseCertificate(block.Bytes) // The test has issued it.
+		names = append(names, fmt.Sprintf("%s/%.8s", cert.Subject.CommonName, cert.SerialNumber.Text(16)))
+	}
+	return names
 }
 
 // closeAfterwards is a step that makes the next write open a connection.
@@ -293,7 +320,7 @@ func TestUnusableTLSFilesHarmNoClient(t *testing.T) {
 		for situation, changes := range map[string]pemFiles{
 			"a new key alone":         {"app.key": next["app.key"]},
 			"a new certificate alone": {"app.crt": next["app.crt"]},
-			"a key of another type":   {"app.key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))},
+			"a key of another type":   {"app.key": encodePEM("PRIVATE KEY", der)},
 			"half a certificate":      next.with(pemFiles{"app.crt": next["app.crt"][:300]}),
 			"half an intermediate":    next.with(pemFiles{"app.crt": next["app.crt"] + ca.text[:300]}),
 			"half a key":              next.with(pemFiles{"app.key": next["app.key"][:90]}),
@@ -475,7 +502,7 @@ func TestAnotherSubjectDoesNotApplyAWriteTwice(t *testing.T) {
 	m := bin.NewMember(t, "a")
 	host, _, _ := net.SplitHostPort(m.HTTPAddr)
 	cert, key := ca.server(host)
-	ca.client("test").with(pemFiles{"a.crt": string(cert), "a.key": string(key)}).write(t, own)
+	ca.client("test").with(pemFiles{"a.crt": cert, "a.key": key}).write(t, own)
 	serveTLS(m, own)
 	m.Start()
 	observer := connectWithFiles(t, own, m.URL)

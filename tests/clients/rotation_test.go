@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/certs"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"
@@ -175,13 +174,10 @@ func (r *rotation) installClients(ca string) {
 
 // installShortLived gives the clients that reread their files a certificate that expires at the returned time.
 func (r *rotation) installShortLived(ca string) time.Time {
-	const life = 30 * time.Second
-	authority, err := certs.ParseAuthority([]byte(r.read(ca, "ca.crt")), []byte(r.read(ca, "ca.key")))
-	check(r.t, err)
-	cert, key, err := authority.IssueClient(certs.For{Name: "app", Life: life})
-	check(r.t, err)
-	r.writeClientFiles(pemFiles{"app.crt": string(cert), "app.key": string(key)})
-	return time.Now().Add(life)
+	expiry := time.Now().Add(30 * time.Second)
+	cert, key := testCA{t: r.t, pair: r.keyPair(ca, "ca")}.sign("app", expiry)
+	r.writeClientFiles(pemFiles{"app.crt": cert, "app.key": key})
+	return expiry
 }
 
 func (r *rotation) copyMemberFiles(ca string) {
