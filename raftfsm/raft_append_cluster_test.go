@@ -175,3 +175,32 @@ func TestReplicationReusesItsConnections(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowingCountsOnlyTheMembersThatAcceptHeartbeats(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		await := func(when string, voters, observers int) {
+			t.Helper()
+			c.Eventually(fmt.Sprintf("%s, the leader counts %d voters and %d observers", when, voters, observers), func() bool {
+				gotVoters, gotObservers := c.Node(c.WaitLeader()).Following()
+				return gotVoters == voters && gotObservers == observers
+			})
+		}
+		voter, observer := c.Followers()[0], c.Len()-1
+		await("at the start", 2, 1)
+		c.Crash(voter)
+		await("after the crash of a voter", 1, 1)
+		c.Start(voter)
+		await("after its restart", 2, 1)
+		c.Freeze(voter)
+		await("while a voter is frozen", 1, 1)
+		c.Thaw(voter)
+		await("after its thaw", 2, 1)
+		c.Crash(observer)
+		await("after the crash of the observer", 2, 0)
+		c.Start(observer)
+		leader := c.WaitLeader()
+		c.Crash(leader)
+		c.WaitLeader(leader)
+		await("after the crash of the leader", 1, 1)
+	})
+}

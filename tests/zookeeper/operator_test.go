@@ -3,8 +3,10 @@ package zookeeper
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"testing"
 
+	"holt/tests/harness"
 	"holt/tests/zookeeper/zktest"
 )
 
@@ -38,4 +40,24 @@ func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
 			t.Errorf("%s is %v, want %v", metric, got, want)
 		}
 	}
+}
+
+// A script that restarts the members one at a time waits for zk_synced_followers. The observer must not stand in for a voter.
+func TestMntrCountsOnlyTheFollowersThatAreAlive(t *testing.T) {
+	t.Parallel()
+	c := zktest.Start(t, bin, 3, nil)
+	c.NewJoiner(bin, "observer", harness.Env{"HOLT_VOTER": "false"}).Start().Ready()
+	await := func(followers int, voters ...*harness.Member) {
+		t.Helper()
+		want := regexp.MustCompile(fmt.Sprintf(`(?s)zk_synced_followers\t%d\n.*zk_synced_observers\t1\n`, followers))
+		harness.Eventually(t, zktest.Patience, "the leader's mntr matches "+want.String(), func() bool {
+			return slices.ContainsFunc(voters, func(m *harness.Member) bool { return want.MatchString(zktest.Word(zktest.Addr(m), "mntr")) })
+		})
+	}
+	voters := c.Members[:3]
+	await(2, voters...)
+	voters[0].Kill()
+	await(1, voters[1:]...)
+	voters[0].Start()
+	await(2, voters...)
 }
