@@ -46,6 +46,19 @@ func TestAConnectionThatWaitsForMemoryHoldsNoRequest(t *testing.T) {
 	}
 }
 
+// HTTP requests keep their units while they wait for the memory of a response, so the connection must not keep it from them.
+func TestAConnectionThatWaitsForARequestLeavesTheMemoryToResponses(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c, table := cluster.connect(0), cluster.members[0].service.Limits()
+		holder := cluster.fill(limits.Requests)
+		c.send(get("/"))
+		want(t, "the queued request holds memory", cluster.inUse(limits.Bytes) > 0, true)
+		want(t, "error of a response that needs the whole pool", holder.WaitParked(t.Context(), limits.Bytes, table.Limit(limits.Bytes)), nil)
+		holder.Close()
+		c.wantResponse(codeOK)
+	})
+}
+
 func TestAConnectionThatWaitsForItsClientHoldsNoRequest(t *testing.T) {
 	s, nextLink := withLinks(setup{})
 	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
