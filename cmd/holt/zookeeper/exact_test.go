@@ -124,6 +124,76 @@ func TestReadExactRejectsIncompleteFiles(t *testing.T) {
 	wantLines(t, findings, "blocker: the tree in", "a log file is probably missing")
 }
 
+// A server that returns after an election receives the whole tree as a snapshot, and then ranks first. Its own logs are old.
+func TestReadExactNeedsTheSnapshotThatAServerReceivedAfterAnElection(t *testing.T) {
+	received := snapshotOf(nil, root(1), openZnode("/new", "", firstEpoch+3))
+	state, _, err := readExact(t, serverDir(t, 2), serverDir(t, 1, "snapshot.200000000", received))
+	if err != nil || state.Tree.Get(znode.MustPath("/new")) == nil {
+		t.Errorf("with an intact snapshot, ReadExact() = %v, want nil and the snapshot's znode", err)
+	}
+	_, _, err = readExact(t, serverDir(t, 2), serverDir(t, 1, "snapshot.200000000", received[:len(received)/2]))
+	if err == nil || !strings.Contains(err.Error(), "snapshot.200000000 is unreadable") {
+		t.Errorf("with a truncated snapshot, ReadExact() = %v, want an error that names it", err)
+	}
+}
+
+func TestLogsWithoutASnapshotAreExplained(t *testing.T) {
+	dir := t.TempDir()
+	put(t, dir, "log.1", logOf(txnOf(7, 1, txnCreateSession, num(int32(9000)))))
+	_, _, exactErr := readExact(t, dir)
+	_, subtreeErr := tryReadAll(t, dir, Options{})
+	for _, err := range []error{exactErr, subtreeErr} {
+		wantLines(t, fmt.Sprint(err), "ZooKeeper 3.4", "--log-dir")
+	}
+}
+
+// The dataDir of a copied zoo.cfg may exist on the operator's machine, where it belongs to no server of the ensemble.
+func TestPreflightIgnoresAnUnusedDataDir(t *testing.T) {
+	for name, tt := range map[string]struct {
+		snapshot  string
+		rehearsal bool
+		accepted  bool
+	}{
+		"empty":                     {rehearsal: true, accepted: true},
+		"a server that only began":  {snapshot: "snapshot.0", rehearsal: true, accepted: true},
+		"a server without its logs": {snapshot: "snapshot.100000009", rehearsal: true},
+		"empty in a real import":    {},
+	} {
+		local := t.TempDir()
+		if tt.snapshot != "" {
+			put(t, local, tt.snapshot, snapshotOf(nil, root(0)))
+		}
+		config := put(t, t.TempDir(), "zoo.cfg", "dataDir="+filepath.ToSlash(local))
+		_, _, err := ReadExact(t.Context(), []Source{{Path: serverDir(t, 1)}, {Path: config}}, ExactOptions{Rehearsal: tt.rehearsal})
+		if (err == nil) != tt.accepted {
+			t.Errorf("%s: ReadExact() = %v, want success: %t", name, err, tt.accepted)
+		}
+	}
+}
+
+func TestPreflightWarnsAboutAnUnsupportedDigestAlgorithm(t *testing.T) {
+	for algorithm, warns := range map[string]bool{"SHA3-256": true, "SHA-512": true, "SHA1": false, "sha-256": false} {
+		dir := serverDir(t, 1)
+		_, findings, err := readExact(t, put(t, dir, "zoo.cfg", "DigestAuthenticationProvider.digestAlg="+algorithm+"\ndataDir="+filepath.ToSlash(dir)))
+		if err != nil || strings.Contains(findings, "digestAlg") != warns || strings.Contains(findings, "warning: DigestAuth") != warns {
+			t.Errorf("with %s, ReadExact() = %v with the findings\n%swant a warning about the setting: %t", algorithm, err, findings, warns)
+		}
+	}
+}
+
+// Every ZooKeeper restricts /zookeeper/config, so that ACL is not reported.
+func TestPreflightWarnsAboutTheACLsOfSystemZnodes(t *testing.T) {
+	const readOnly = 1
+	config := snapshotZnode{path: systemPath + "/config", acl: readOnly}
+	dir := serverDir(t, 0, "snapshot.0", snapshotOf(nil, root(0), openZnode(systemPath, "", 0), config, openZnode(quotaPath, "", 0)))
+	if _, findings, err := readExact(t, dir); err != nil || strings.Contains(findings, "ACLs in /zookeeper") {
+		t.Errorf("with ZooKeeper's default ACLs, ReadExact() = %v with the findings\n%swant none about those ACLs", err, findings)
+	}
+	put(t, dir, "snapshot.0", snapshotOf(nil, root(0), snapshotZnode{path: systemPath, acl: readOnly}, config, snapshotZnode{path: quotaPath, acl: readOnly}))
+	_, findings, _ := readExact(t, dir)
+	wantLines(t, findings, "warning: holt does not keep the ACLs in /zookeeper", `2 znodes: "/zookeeper", "/zookeeper/quota"`)
+}
+
 // If a new transaction log appears while ReadExact works, it fails with an error that says that ZooKeeper is still running.
 func TestReadExactNoticesARunningServer(t *testing.T) {
 	dir := serverDir(t, 1)

@@ -38,9 +38,9 @@ type tree struct {
 	zxid       uint64                        // the last transaction that the tree is guaranteed to contain
 	newest     uint64                        // the highest zxid in any znode of the snapshot
 	replayed   int64                         // transactions applied from logs
-	// laterSnapshots holds the zxids of newer snapshot files in order. The server reached each of them, so the logs
-	// must too.
-	laterSnapshots []uint64
+	// laterSnapshots holds the newer snapshots, which are unreadable, in order. The server reached each of them, so the
+	// logs must too. No log reaches one that begins an epoch, and it may hold transactions that the server never logged.
+	laterSnapshots []file
 	// rootWritten is set if the replay changed the data or the ACL of the root. ZooKeeper logs wrong digests from such a
 	// write until it next has no write in flight.
 	rootWritten bool
