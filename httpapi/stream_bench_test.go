@@ -4,14 +4,18 @@ package httpapi_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/r3labs/sse/v2"
+	"golang.org/x/sys/unix"
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
@@ -97,6 +101,85 @@ func BenchmarkFanOutHTTP(b *testing.B) {
 	idle := heapInUse() - before
 	fanOut(b, s, c, many, 1)
 	b.ReportMetric(float64(idle)/many, "B/stream")
+}
+
+// BenchmarkLiveDocument measures the member's CPU time for each change of a document of 10 KB that many clients follow. It
+// excludes the clients' threads. of-polls is the ratio to 1,000 long polls, and of-tenth is that to a tenth of the streams.
+func BenchmarkLiveDocument(b *testing.B) {
+	cost := make(map[string]float64)
+	for _, tt := range []struct {
+		name     string
+		clients  int
+		polls    bool
+		relative string // the earlier case with which this one is compared
+		unit     string
+	}{
+		{"polls=1000", 1000, true, "", ""},
+		{"streams=1000", 1000, false, "polls=1000", "of-polls"},
+		{"streams=900", 900, false, "", ""}, // Each stream takes two files, and 20,000 is a common limit.
+		{"streams=9000", 9000, false, "streams=900", "of-tenth"},
+	} {
+		b.Run(tt.name, func(b *testing.B) {
+			cost[tt.name] = measureLiveDocument(b, tt.clients, tt.polls)
+			b.ReportMetric(cost[tt.name]/1e6, "cpu-ms/change")
+			if other := cost[tt.relative]; other > 0 {
+				b.ReportMetric(cost[tt.name]/other, tt.unit)
+			}
+		})
+	}
+}
+
+// measureLiveDocument returns the member's CPU time for one change, in ns.
+func measureLiveDocument(b *testing.B, clients int, polls bool) float64 {
+	const marker = "~" // It ends the document. A single byte cannot be split between two reads.
+	s := newSource(b)
+	for i := range 100 {
+		s.propose(znode.PutOp(s.path.Parent().Child(fmt.Sprintf("flag-%03d", i)), strings.Repeat("v", 86)))
+	}
+	s.propose(znode.PutOp(s.path.Parent().Child("last"), marker))
+	target := "/v1/watch/app?document=true"
+	if polls {
+		target = "/v1/documents/app"
+	}
+	c := connectCountingClients(b, s.handler(), clients, target, marker)
+	c.await(b, 0, int64(clients))
+	var sending int64 // the CPU time in which the clients have sent their polls
+	cpu := c.serverCPU()
+	for b.Loop() {
+		if polls {
+			sending += sendPolls(s, c)
+		}
+		time.Sleep(50 * time.Millisecond) // A stream would otherwise pause after its previous read.
+		for waiting, _ := s.Hub.Streams(); waiting < clients; waiting, _ = s.Hub.Streams() {
+			time.Sleep(time.Millisecond)
+		}
+		before := c.got.Load()
+		s.change()
+		c.await(b, before, int64(clients))
+	}
+	return float64(c.serverCPU()-cpu-sending) / float64(b.N)
+}
+
+// sendPolls lets each client poll for the next version of the document /app. It returns its own CPU time in ns.
+func sendPolls(s *source, c *streamClients) int64 {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began := cpuTime(unix.RUSAGE_THREAD)
+	now, err := s.State()
+	if err != nil {
+		s.b.Fatal(err)
+	}
+	var tag znode.DocumentTag
+	for n := range now.Tree.Subtree(s.path.Parent()) {
+		tag.Add(n.Mzxid())
+	}
+	request := []byte("GET /v1/documents/app?wait=1m HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: " + tag.String() + "\r\n\r\n")
+	for _, fd := range c.fds {
+		if _, err := unix.Write(fd, request); err != nil {
+			s.b.Fatal(err)
+		}
+	}
+	return cpuTime(unix.RUSAGE_THREAD) - began
 }
 
 func fanOut(b *testing.B, s *source, c *streamClients, many, burst int64) {

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // fifoBudget is a budget that grants each client's claims in FIFO order. Claims for the same message share one allocation,
@@ -16,7 +15,7 @@ import (
 type fifoBudget struct {
 	mu    sync.Mutex // guards the fields below, and granted and share in each claim
 	used  int
-	held  map[*service.Message]*allocation
+	held  map[any]*allocation
 	queue []*claim // the waiting claims, at most one per stream
 
 	byClient map[limits.ClientID]int // the part of used that each client holds, if it is not 0
@@ -25,6 +24,7 @@ type fifoBudget struct {
 // allocation is a granted part of the budget, with the encoded bytes that it accounts for.
 type allocation struct {
 	client  limits.ClientID
+	message any // the key in fifoBudget.held, or nil
 	size    int
 	holders int
 	once    sync.Once
@@ -34,7 +34,7 @@ type allocation struct {
 // claim is one stream's request for a part of the budget.
 type claim struct {
 	client  limits.ClientID
-	message *service.Message // nil if the claim cannot be shared
+	message any // identifies the bytes to send; nil if the claim cannot be shared
 	size    int
 	granted chan struct{} // closed when the claim is granted; nil if it was granted at once
 	share   *allocation   // nil until the claim is granted
@@ -42,7 +42,7 @@ type claim struct {
 
 // acquire claims size units of a budget of limit units. A larger claim takes the whole budget. Every claim must be
 // released, even one that has not been granted.
-func (r *fifoBudget) acquire(client limits.ClientID, limit, size int, m *service.Message) *claim {
+func (r *fifoBudget) acquire(client limits.ClientID, limit, size int, m any) *claim {
 	c := &claim{client: client.Key(), message: m, size: min(size, limit)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,17 +53,44 @@ func (r *fifoBudget) acquire(client limits.ClientID, limit, size int, m *service
 	return c
 }
 
+// tryAcquire is like acquire, but returns nil if the claim would have to wait.
+func (r *fifoBudget) tryAcquire(client limits.ClientID, limit, size int, m any) *claim {
+	c := &claim{client: client.Key(), message: m, size: min(size, limit)}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.grant(c, limit, len(r.queue) == 0) {
+		return nil
+	}
+	return c
+}
+
+// reassign gives the allocation of a granted claim to the message m, which must not be larger, so that claims for m share
+// it. It does nothing if m has an allocation, or if another holder has reassigned this one. The next release grants the rest.
+func (r *fifoBudget) reassign(c *claim, size int, m any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a := c.share
+	if a.message != c.message || r.held[m] != nil {
+		return
+	}
+	delete(r.held, a.message)
+	r.held[m] = a
+	r.charge(a.client, size-a.size)
+	a.message = m
+	a.size = size
+}
+
 // grant grants c if it can share an existing allocation, if mayTake is set and it fits, or if its client is light.
 // r.mu must be held.
 func (r *fifoBudget) grant(c *claim, limit int, mayTake bool) bool {
 	if held := r.held[c.message]; held != nil {
 		c.share = held
 	} else if (mayTake && r.used+c.size <= limit) || r.isLight(c, limit) {
-		c.share = &allocation{client: c.client, size: c.size}
+		c.share = &allocation{client: c.client, message: c.message, size: c.size}
 		r.charge(c.client, c.size)
 		if c.message != nil {
 			if r.held == nil {
-				r.held = make(map[*service.Message]*allocation)
+				r.held = make(map[any]*allocation)
 			}
 			r.held[c.message] = c.share
 		}
@@ -114,7 +141,7 @@ func (r *fifoBudget) release(limit int, c *claim) {
 	if c.share != nil {
 		if c.share.holders--; c.share.holders == 0 {
 			r.charge(c.share.client, -c.share.size)
-			delete(r.held, c.message)
+			delete(r.held, c.share.message)
 		}
 	}
 	if c.share == nil {
@@ -135,7 +162,7 @@ func (r *fifoBudget) release(limit int, c *claim) {
 }
 
 // join grants all waiting claims for a message that has just been allocated. r.mu must be held.
-func (r *fifoBudget) join(limit int, m *service.Message) {
+func (r *fifoBudget) join(limit int, m any) {
 	r.queue = slices.DeleteFunc(r.queue, func(c *claim) bool {
 		if c.message != m {
 			return false

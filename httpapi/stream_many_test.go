@@ -21,6 +21,7 @@ import (
 // streamClients simulates many stream clients cheaply, with plain loopback sockets and one thread that counts events. That thread's
 // CPU time is measured, so that it can be subtracted from that of the process.
 type streamClients struct {
+	marker  []byte // occurs once in each event
 	poll    int
 	fds     []int
 	heads   atomic.Int64 // response headers received
@@ -35,6 +36,12 @@ type streamClients struct {
 // connectStreamClients serves h and connects the given number of clients, which all request target.
 func connectStreamClients(b *testing.B, h http.Handler, many int, target string) *streamClients {
 	b.Helper()
+	return connectCountingClients(b, h, many, target, `"events":`)
+}
+
+// connectCountingClients is like connectStreamClients, for events that contain the marker.
+func connectCountingClients(b *testing.B, h http.Handler, many int, target, marker string) *streamClients {
+	b.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -42,7 +49,7 @@ func connectStreamClients(b *testing.B, h http.Handler, many int, target string)
 	srv := httpapi.NewServer("", h, slog.New(slog.DiscardHandler))
 	served := make(chan struct{})
 	go func() { _ = srv.Serve(httpapi.Listener(l)); close(served) }()
-	c := &streamClients{reached: make(chan struct{}, 1), ended: make(chan struct{})}
+	c := &streamClients{marker: []byte(marker), reached: make(chan struct{}, 1), ended: make(chan struct{})}
 	if c.poll, err = unix.EpollCreate1(0); err != nil {
 		b.Fatal(err)
 	}
@@ -105,7 +112,7 @@ func (c *streamClients) read() {
 				panic(fmt.Sprintf("reading a stream: %v", err))
 			}
 			c.heads.Add(int64(bytes.Count(buf[:k], []byte("HTTP/1.1 200"))))
-			c.got.Add(int64(bytes.Count(buf[:k], []byte(`"events":`))))
+			c.got.Add(int64(bytes.Count(buf[:k], c.marker)))
 		}
 		c.cpu.Store(cpuTime(unix.RUSAGE_THREAD))
 		if want := c.want.Load(); want > 0 && c.got.Load() >= want && c.want.CompareAndSwap(want, 0) {

@@ -3,6 +3,7 @@ package service
 import (
 	"net/netip"
 	"runtime"
+	"runtime/debug"
 	"testing"
 
 	"holt/raftfsm/acl"
@@ -88,5 +89,48 @@ func TestASharedReaderReturnsTheCurrentBody(t *testing.T) {
 		}
 		runtime.KeepAlive(first)
 		reader.Close()
+	}
+}
+
+// A failed read is shared by returning the same error. It is not shared with a caller that would get another result, nor after
+// a change.
+func TestReadersShareAFailureOnlyWhereItIsTheirOwn(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // The reader refers to a failure only weakly.
+	entries, _ := acl.Parse("ip:10.0.0.1:cdrwa")
+	private, _ := acl.NewList(entries)
+	secret, binary := znode.MustPath("/secret"), znode.MustPath("/zz")
+	m := znode.NewMachine()
+	m.SetRules(znode.NewestRules)
+	apply := func(ops ...znode.Op) { m.Apply(&znode.Txn{Ops: ops}) }
+	apply(znode.PutOp(secret, ""), znode.PutOp(binary, "\xff"), znode.SetACLOp(secret, private))
+	reader := new(Service).OpenDocument(znode.Root, document.Format{})
+	defer reader.Close()
+	read := func(address string, hasBody bool) error {
+		c := &Caller{Identity: login.Identity{Peer: netip.MustParseAddr(address)}}
+		_, err := reader.Read(newView(m.State(), c), m.Zxid(), func(znode.DocumentTag) bool { return hasBody })
+		return err
+	}
+	wantDenied := func(when string) {
+		t.Helper()
+		if err := read("10.0.0.2", false); ErrorOf(err).Code != NoAuth {
+			t.Errorf("%s, a stranger's read returned %v, want no_auth", when, err)
+		}
+	}
+
+	wantDenied("at first")
+	first := read("10.0.0.1", false)
+	if ErrorOf(first).Code != BadArguments {
+		t.Fatalf("after a denial, the owner's read returned %v, want bad_arguments", first)
+	}
+	wantDenied("after the owner's failure")
+	if second := read("10.0.0.1", false); ErrorOf(second) != ErrorOf(first) {
+		t.Errorf("the owner's second read returned a new error, %v, want that of the first", second)
+	}
+	if err := read("10.0.0.1", true); err != nil {
+		t.Errorf("a read that needs no body returned %v, want success", err)
+	}
+	apply(znode.PutOp(binary, "text"))
+	if err := read("10.0.0.1", false); err != nil {
+		t.Errorf("after the repair, the read returned %v, want success", err)
 	}
 }
