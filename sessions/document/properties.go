@@ -40,6 +40,7 @@ func (b *Builder) addProperties(root znode.Path, contents []byte) error {
 		return err
 	}
 	b.IsCollection = true
+	b.isProperties = true
 	b.Znodes = slices.Grow(b.Znodes, len(all))
 	top := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
 	if err := b.addValue(root, top, top, false); err != nil {
