@@ -118,7 +118,7 @@ async function serve() { console.log("registered", (await holt.members("/service
 	runExamples(t, "node", "examples.js")
 }
 
-// In Chromium, the first HTML example of docs/guides/browsers.md shows changes of a value from another origin, even after a member
+// In Chromium, the example with the client in docs/guides/browsers.md shows changes of a value from another origin, even after a member
 // is killed. Locks, transactions and registrations of the TypeScript client also work in the browser.
 func TestTypeScriptClientInABrowser(t *testing.T) {
 	t.Parallel()
@@ -130,7 +130,7 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	t.Cleanup(site.Close)
 	cluster := bin.NewCluster(t, 3, map[string]string{"HOLT_CORS_ORIGINS": site.URL}).Start()
 	endpoints := strings.Join(cluster.URLs(0), ",")
-	html := strings.ReplaceAll(codeBlocks(readPage(t, "guides/browsers.md"), "html")[0], "http://127.0.0.1:7070", endpoints)
+	html := strings.ReplaceAll(codeBlocks(readPage(t, "guides/browsers.md"), "html")[1], "http://127.0.0.1:7070", endpoints)
 	check(t, os.WriteFile(filepath.Join(project, "page.html"), []byte(html), 0o644))
 	setColour := func(colour string) {
 		t.Helper()
@@ -165,8 +165,8 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	}
 }
 
-// The HTML examples of docs/guides/browsers.md close their streams when they enter the browser's back/forward cache. When they
-// return, they show the changes that they have missed.
+// The HTML examples of docs/guides/browsers.md and of the reference close their streams when they enter the browser's back/forward
+// cache. When they return, they show the changes that they have missed.
 func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -183,7 +183,7 @@ func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 	t.Cleanup(browser.Close)
 	check(t, os.WriteFile(filepath.Join(project, "elsewhere.html"), []byte("<!doctype html>Elsewhere"), 0o644))
 
-	for i, html := range codeBlocks(readPage(t, "guides/browsers.md"), "html") {
+	for i, html := range codeBlocks(readPage(t, "guides/browsers.md")+readPage(t, "reference/client-libraries.md"), "html") {
 		var streams atomic.Int64
 		p := newProxy(t, m)
 		proxies{p}.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -216,13 +216,13 @@ func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
 }
 
 // If the connection breaks between a reset event and the state that should follow it, the EventSource example of
-// docs/guides/browsers.md opens a new stream and shows the state. A resumed stream would not repeat the reset.
+// docs/reference/client-libraries.md opens a new stream and shows the state. A resumed stream would not repeat the reset.
 func TestEventSourceExampleOutlastsAnInterruptedReset(t *testing.T) {
 	t.Parallel()
 	if ui.Program() == nil {
 		needs.Program(t, "chromium")
 	}
-	html := strings.ReplaceAll(codeBlocks(readPage(t, "guides/browsers.md"), "html")[1], "http://127.0.0.1:7070", "")
+	html := strings.ReplaceAll(codeBlocks(readPage(t, "reference/client-libraries.md"), "html")[0], "http://127.0.0.1:7070", "")
 	const open = "retry: 10\nid: 1\nevent: open\ndata: {}\n\n"
 	var interrupted atomic.Bool
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -25,13 +25,44 @@ func codeBlock(t *testing.T, page, heading, language string) string {
 	return code
 }
 
-// The EventSource page in docs/guides/browsers.md follows the configuration from an allowed origin, also across a restart of the member.
-// From another origin, the same page can neither read nor write.
+// The first page in docs/guides/browsers.md follows a document, and says so while its member is down.
+func TestTheBrowserGuidesPageShowsWhenItIsStale(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	m := bin.NewMember(t, "a")
+	html := strings.ReplaceAll(codeBlock(t, "docs/guides/browsers.md", "Follow a document", "html"), "http://127.0.0.1:7070", m.URL)
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, html) }))
+	t.Cleanup(site.Close)
+	m.Env["HOLT_CORS_ORIGINS"] = site.URL
+	m.Start().Ready()
+	p := openPage(t, site.URL)
+	p.awaitText("{}")
+	if _, err := m.Client().PutDocument(t.Context(), "/config", "debug: false", client.DocumentOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitText(`{ "debug": false }`)
+	m.Kill()
+	p.awaitText(`{ "debug": false } This may be out of date.`)
+	m.Start()
+	p.awaitText(`{ "debug": false }`)
+}
+
+// awaitText waits until the visible text of the page is want, with single spaces in place of all white space.
+func (p *page) awaitText(want string) {
+	p.t.Helper()
+	harness.EventuallyObserved(p.t, harness.SettleTime, "the page shows "+want, func() (any, bool) {
+		got := strings.Join(strings.Fields(run[string](p, `document.body?.innerText ?? ""`)), " ")
+		return got, got == want
+	})
+}
+
+// The EventSource page in docs/reference/client-libraries.md follows the configuration from an allowed origin, and shows when its
+// member is down. From another origin, the same page can neither read nor write.
 func TestTheBrowserHowTo(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	m := bin.NewMember(t, "a")
-	html := strings.ReplaceAll(codeBlock(t, "docs/guides/browsers.md", "Without a library", "html"), "http://127.0.0.1:7070", m.URL)
+	html := strings.ReplaceAll(codeBlock(t, "docs/reference/client-libraries.md", "Events without a library", "html"), "http://127.0.0.1:7070", m.URL)
 	serve := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, html) })
 	allowed, foreign := httptest.NewServer(serve), httptest.NewServer(serve)
 	t.Cleanup(allowed.Close)
@@ -59,6 +90,10 @@ func TestTheBrowserHowTo(t *testing.T) {
 		.then(r => r.status + " " + r.headers.get("Znode-Version"), () => "blocked")
 		.then(text => document.getElementById("config").textContent = text); true`
 	shows(`{"/config":"blue"}`)
+	m.Kill()
+	p.awaitText(`{"/config":"blue"} Disconnected`)
+	m.Start().Ready()
+	p.awaitText(`{"/config":"blue"}`)
 	restartGracefully(m)
 	set("/config/size", "9")
 	shows(`{"/config":"blue","/config/size":"9"}`)
@@ -66,7 +101,7 @@ func TestTheBrowserHowTo(t *testing.T) {
 	shows("201 0")
 
 	run[bool](p, `location.href = "`+foreign.URL+`"; true`)
-	shows("Disconnected")
+	p.awaitText("Disconnected")
 	run[bool](p, write)
 	shows("blocked")
 	run[bool](p, `fetch(holt + "/v1/znodes/forged", {method: "POST", mode: "no-cors"}).finally(() => document.getElementById("config").textContent = "sent"); true`)

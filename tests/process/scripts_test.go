@@ -40,6 +40,7 @@ var scriptScenarios = []struct {
 	{"locks", testLockScripts},
 	{"arguments and errors", testRequestArguments},
 	{"values", testScriptValues},
+	{"nightly job", testNightlyScript},
 }
 
 // runScriptScenarios runs each scenario in one shell. Consecutive values of round give it different shells.
@@ -743,6 +744,26 @@ func testLockScripts(t *testing.T, tools scriptTools) {
 		t.Errorf("the job printed %q, want no step after the loss of its lock", got)
 	}
 	r.wantData("/progress", "invoices")
+}
+
+// testNightlyScript runs the script of docs/guides/cron.md on three hosts at once, and then once more.
+func testNightlyScript(t *testing.T, tools scriptTools) {
+	r := newScriptRig(t, tools, nil)
+	script := manualText(t, "guides/cron.md", "(?s)# With curl alone\n.*?(#!/bin/sh.*?)```")
+	r.write("nightly.sh", strings.Replace(script, "$(date -u +%F)", "$1", 1))
+	var output string
+	for _, nights := range [][]string{{"2030-01-01", "2030-01-01", "2030-01-01"}, {"2030-01-01", "2030-01-02"}} {
+		var hosts []*runningScript
+		for _, night := range nights {
+			hosts = append(hosts, r.start("nightly.sh", night))
+		}
+		for _, host := range hosts {
+			output += host.wantExit(0, "").output()
+		}
+	}
+	if want := strings.Repeat("writing the report\n", 2); output != want {
+		t.Errorf("the hosts printed %q in two nights, want %q", output, want)
+	}
 }
 
 // testRequestArguments checks how the shell function request handles valid and invalid arguments and endpoints, and how
