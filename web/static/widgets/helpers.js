@@ -100,6 +100,13 @@ export const unmark = (app, matches) => app.selection.list().filter(matches).for
 /** Shows a znode in the tree. @type {OnPath} */
 export const showZnode = (app, path) => app.route.go(link("tree", path, app.route.address.section === "tree" ? app.route.address.query : {}))
 
+/** Shows the znode that a write has led to, unless the action was cancelled. The user may have begun something else
+ * since then, which a navigation would close.
+ * @param {App} app @param {Action} action @param {string} path */
+export function showResult(app, action, path) {
+  if (!action.signal.aborted) showZnode(app, path)
+}
+
 /** Fetches the server's limits. @param {App} app @returns {Promise<Record<string, number>>} */
 export const fetchLimits = (app) => app.api.get("/v1/limits")
 

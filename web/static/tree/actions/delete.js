@@ -2,7 +2,7 @@
 
 import { readEach } from "../../connection/reads.js"
 import {
-  curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showZnode,
+  curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showResult,
 } from "../../widgets/helpers.js"
 import { curl, holtCommand } from "../../connection/curl.js"
 import { field, h } from "../../widgets/dom.js"
@@ -142,7 +142,7 @@ export function deleteDialog(app, paths) {
     if (unknown.length) offerUndo(app, undoFor(unknown), `No response was received, so ${unknown.length === 1 ? unknown[0].path : plural(unknown.length, "znode")} may or may not have been deleted.`, true)
     if (deleted.length) offerUndo(app, undoFor(deleted), `${deleted.length === 1 ? deleted[0].path : plural(deleted.length, "znode")}${total(deleted) > deleted.length ? " and all descendants" : ""} deleted.`)
     const here = app.route.address.section === "tree" && deletedAncestor(app.route.address.path)
-    if (here) showZnode(app, parent(here.path))
+    if (here) showResult(app, action, parent(here.path))
     if (!failures.length) return
     await preview.refresh()
     throw fits ? failures[0].err : localError(`${deleted.length} of ${all.length} deleted. ${failures.slice(0, 5).map((r) => `${r.path}: ${errorMessage(r.err)}`).join(" ")}`)
