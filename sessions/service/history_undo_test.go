@@ -417,7 +417,7 @@ func (h *modelHistory) record(s *undoScene) {
 	h.deleted = append(h.deleted, deleted)
 }
 
-// hasCause reports whether the model contains the reason that a refusal gives. Only the machine knows what it has evicted.
+// hasCause reports whether the model contains the reason that a refusal gives. Evictions are read from the machine.
 func (h *modelHistory) hasCause(s *undoScene, r RevertRequest, refusal *Error) bool {
 	z := int(r.Transaction)
 	before, after, current := h.states[z-1], h.states[z], h.states[len(h.states)-1]
