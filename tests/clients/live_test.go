@@ -357,7 +357,7 @@ func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
 	}
 }
 
-// followOverASlowLink changes a group steadily, with about half of what its client's link can carry. Reading the group takes
+// followOverASlowLink changes a group steadily, using about half of the capacity of its client's link. Reading the group takes
 // several seconds, and the changes of that time take longer than the client waits for a hidden event. The list must catch
 // up without further reads. Its age is counted in transactions, which a busy machine slows down too.
 func followOverASlowLink(t *testing.T, m *harness.Member, language string, seed uint64) {

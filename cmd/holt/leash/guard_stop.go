@@ -109,9 +109,9 @@ func (g *guardian) isPatient() bool {
 	return !g.leaseAtRisk() && time.Since(g.terminatedAt) < g.grace/2
 }
 
-// sweep sends SIGTERM to the supervised processes that have not received it. It spares the cleanup, which is whatever a
-// process has started since its SIGTERM. If it is patient, it also spares the processes that are stopping, with all of
-// their descendants. It is repeated for as long as it spares any.
+// sweep sends SIGTERM to the supervised processes that have not received it. It spares the cleanup, which consists of
+// the descendants that a process has started since its SIGTERM. If it is patient, it also spares the processes that are
+// stopping, with all of their descendants. It is repeated for as long as it spares any.
 func (g *guardian) sweep(patient bool) {
 	g.nextSweep = time.Time{}
 	if spared := g.sendTerm(patient); spared {
