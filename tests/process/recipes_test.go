@@ -582,6 +582,20 @@ func TestShellTakeRenewsItsClaimDuringAJob(t *testing.T) {
 	})
 }
 
+// The command of holt_on_exit runs once, and leaves the script's exit status alone.
+func TestShellOnExitKeepsTheExitStatus(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		for ending, want := range map[string]int{"true": 0, "exit 3": 3, "set -e; false": 1, "kill $$; sleep 60": 143} {
+			script := `rm -f ran; [ -z "${ZSH_VERSION-}" ] || setopt posix_traps; holt_on_exit 'echo yes >>ran'; ` + ending
+			if got := s.start(m.URL, script).Exit(harness.SettleTime); got != want || s.read("ran") != "yes\n" {
+				t.Errorf("after %q, the script exited with %d and its command wrote %q, want %d and one line", ending, got, s.read("ran"), want)
+			}
+		}
+	})
+}
+
 // A zxid can have more than the 32 bits of mksh's arithmetic. The script requires the highest one that it has seen.
 func TestShellRequestComparesWholeZxids(t *testing.T) {
 	tier.Integration(t)

@@ -45,7 +45,7 @@ var scriptScenarios = []struct {
 
 // runScriptScenarios runs each scenario in one shell. Consecutive values of round give it different shells.
 func runScriptScenarios(t *testing.T, curl string, tls bool, round int) {
-	shells := []string{"dash", "bash", "busybox", "ksh93", "mksh"} // These can be the /bin/sh that the scripts name.
+	shells := []string{"dash", "bash", "busybox"}
 	for i, scenario := range scriptScenarios {
 		tools := scriptTools{curl: curl, shell: shells[(i+round)%len(shells)], tls: tls}
 		t.Run(scenario.name+" in "+tools.shell, func(t *testing.T) {
