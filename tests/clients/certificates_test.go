@@ -55,7 +55,13 @@ func startHolder(t *testing.T, language, dir string, endpoints ...string) *holde
 	if language == "go" {
 		return startGoHolder(t, dir, endpoints)
 	}
-	env := []string{"HOLT=" + bin.Path, "HOLT_ENDPOINTS=" + strings.Join(endpoints, ","), "HOLT_CA=ca.crt", "HOLT_CERT=app.crt", "HOLT_KEY=app.key"}
+	return startHolderWith(t, language, dir, nil, endpoints...)
+}
+
+// startHolderWith starts a program with further variables. In Python and TypeScript, it adds the CA in EXTRA_CA to its settings.
+func startHolderWith(t *testing.T, language, dir string, env []string, endpoints ...string) *holder {
+	t.Helper()
+	env = append(env, "HOLT="+bin.Path, "HOLT_ENDPOINTS="+strings.Join(endpoints, ","), "HOLT_CA=ca.crt", "HOLT_CERT=app.crt", "HOLT_KEY=app.key")
 	return runHolder(t, language, dir, env, map[string][]string{
 		"python":     {python(), filepath.Join(project, "holder.py")},
 		"typescript": {"node", filepath.Join(project, "holder.js")},
@@ -415,6 +421,24 @@ func TestAWriteWithAnUnknownOutcomeKeepsItsSubject(t *testing.T) {
 		h.expect("append /items x", "ok")
 		front.wantAttempts(t, "after the repeat", other)
 	})
+}
+
+// The constructor of a subclass receives the TLS settings from the environment, and may use or change them.
+func TestASubclassKeepsItsChangesToTheTLSSettings(t *testing.T) {
+	t.Parallel()
+	for _, language := range rereadingLanguages {
+		t.Run(language, func(t *testing.T) {
+			ca, extra, dir := newTestCA(t, "named"), newTestCA(t, "extra"), t.TempDir()
+			front, first := startTLSFront(t, extra), ca.client("app")
+			first.with(pemFiles{"extra.crt": extra.text}).write(t, dir)
+			h := startHolderWith(t, language, dir, []string{"EXTRA_CA=extra.crt"}, front.url)
+			front.prepare(closeAfterwards)
+			h.expect("append /items x", "ok")
+			pemFiles{"ca.crt": ca.text + newTestCA(t, "new").text}.write(t, dir)
+			h.expect("append /items x", "ok")
+			front.wantAttempts(t, "before and after a change of the CA file", first, first)
+		})
+	}
 }
 
 // tcpLink forwards connections, and can end them.

@@ -1,10 +1,18 @@
 // A client that is configured by its environment. certificates_test.go describes the commands.
 
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 
 import { Client } from "holt-client";
 
-const client = Client.fromEnv({ timeout: 60_000, sessionTimeout: 60_000 });
+class Subclass extends Client {
+  constructor(options) {
+    if (process.env.EXTRA_CA) options.tls.ca += `\n${readFileSync(process.env.EXTRA_CA, "utf8")}`;
+    super(options);
+  }
+}
+
+const client = Subclass.fromEnv({ timeout: 60_000, sessionTimeout: 60_000 });
 process.chdir("/"); // The variables may have relative paths.
 const locks = [];
 

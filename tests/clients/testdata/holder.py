@@ -5,7 +5,16 @@ import sys
 
 import holt
 
-client = holt.Client.from_env(timeout=60, session_timeout=60)
+
+class Subclass(holt.Client):
+    def __init__(self, *, tls, **settings):
+        assert tls.get_ca_certs(), "a program could not use these settings for its own connections"
+        if extra := os.environ.get("EXTRA_CA"):
+            tls.load_verify_locations(extra)
+        super().__init__(tls=tls, **settings)
+
+
+client = Subclass.from_env(timeout=60, session_timeout=60)
 os.chdir("/")  # The variables may have relative paths.
 locks = []
 
