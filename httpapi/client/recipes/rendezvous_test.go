@@ -128,6 +128,20 @@ func TestARefusedEntryIsNotWithdrawn(t *testing.T) {
 	}
 }
 
+// The response is lost, and the members have forgotten the outcome, so the retry finds the participant's own znode.
+func TestAnEntryWithAForgottenOutcomeIsWithdrawn(t *testing.T) {
+	server, c := cluster(t)
+	s := session(t, c)
+	server.Before(func(_ http.ResponseWriter, r *http.Request) { r.Header.Del("Idempotency-Key") })
+	server.Lose(1)
+	if err := NewDoubleBarrier(s, "/step", 2).Enter(testContext(t)); !errors.Is(err, client.NodeExists) {
+		t.Fatalf("Enter() = %v, want node_exists", err)
+	}
+	if page, err := c.Children(t.Context(), "/step", client.ChildrenQuery{}); err != nil || len(page.Children) != 0 {
+		t.Errorf("Children() = %+v, %v, want a barrier without participants", page, err)
+	}
+}
+
 // The member creates the participant's znode, but its response is lost, and the retry is rejected.
 func TestAnEntryWithAnUnknownOutcomeIsWithdrawn(t *testing.T) {
 	server, c := cluster(t)
