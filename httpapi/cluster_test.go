@@ -12,9 +12,12 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/certs"
 	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
 	"holt/sessions/login"
+	"holt/sessions/service"
 	"holt/tests/tier"
 )
 
@@ -275,4 +278,62 @@ func newPeerCertificate(t *testing.T, name string) *tls.Certificate {
 		t.Fatal(err)
 	}
 	return &pair
+}
+
+// laggingNode is a Reader and a Cluster that needs its lag for each linearizable read and for an upgrade.
+type laggingNode struct {
+	*apitest.Node
+	lag time.Duration
+}
+
+func (n *laggingNode) HasRecentState() bool { return false }
+
+func (n *laggingNode) Linearizable(ctx context.Context) (*znode.State, error) {
+	select {
+	case <-time.After(n.lag):
+		return n.State()
+	case <-ctx.Done():
+		return nil, command.ErrNoLeader
+	}
+}
+
+func (n *laggingNode) Upgrade(ctx context.Context) error {
+	select {
+	case <-time.After(n.lag):
+		return nil
+	case <-ctx.Done():
+		return command.ErrUnknown
+	}
+}
+
+// If the login cannot be confirmed, the change is refused for certain within one wait.
+func TestConfirmingALoginDoesNotShortenTheWaitForAMembershipChange(t *testing.T) {
+	const wait = service.DefaultWriteWait
+	node := new(laggingNode)
+	withVirtualServer(t, func(c *apitest.Config) {
+		withAccounts(c)
+		node.Node = c.Cluster.(*apitest.Node)
+		c.Reader, c.Cluster = node, node
+	}, func(t *testing.T, s *virtualServer) {
+		s.addUser("ann", acl.Superusers)
+		upgrade := "POST /v1/cluster/upgrade" + bearer(s.addToken("ann").Secret)
+		for _, tt := range []struct {
+			lag, took time.Duration
+			code      wire.Code // empty for a success
+		}{
+			{wait * 6 / 10, wait * 12 / 10, ""},
+			{time.Hour, wait, wire.NoLeader},
+		} {
+			node.lag = tt.lag
+			began := time.Now()
+			if response := s.do(upgrade); tt.code == "" {
+				response.is(200)
+			} else {
+				response.fails(503, tt.code)
+			}
+			if took := time.Since(began); took != tt.took {
+				t.Errorf("with a lag of %v, the upgrade took %v, want %v", tt.lag, took, tt.took)
+			}
+		}
+	})
 }
