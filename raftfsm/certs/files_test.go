@@ -71,7 +71,7 @@ func TestExpiresReturnsTheEarliestExpiryInTheCertificateChain(t *testing.T) {
 func TestRereadRefusesANewlyTruncatedChain(t *testing.T) {
 	f, ca := newCertDir(t), authority(t)
 	f.CA = ""
-	for start, wantErr := range map[string]bool{"sound": true, "truncated": false} {
+	for start, wantErr := range map[string]bool{"sound": true, "truncated": false, "expired": false} {
 		f.install(ca, start)
 		first, err := f.Read()
 		if err != nil {
@@ -79,7 +79,7 @@ func TestRereadRefusesANewlyTruncatedChain(t *testing.T) {
 		}
 		f.install(ca, "truncated")
 		if _, err := f.Reread(first); (err != nil) != wantErr {
-			t.Errorf("Reread() of a truncated chain after a %s one = %v, want an error: %t", start, err, wantErr)
+			t.Errorf("Reread() of a truncated chain after one that was %s = %v, want an error: %t", start, err, wantErr)
 		}
 	}
 }
