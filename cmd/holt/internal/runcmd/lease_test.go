@@ -115,3 +115,20 @@ func TestOnlyAQuickRepetitionOfASignalIsDropped(t *testing.T) {
 		})
 	}
 }
+
+func TestAQuickRepeatCountsOnlyForSIGHUP(t *testing.T) {
+	for sig, want := range map[syscall.Signal]int{syscall.SIGTERM: 1, syscall.SIGINT: 1, syscall.SIGHUP: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			in, done := make(chan os.Signal, 2), make(chan struct{})
+			defer close(done)
+			out := withoutEchoes(in, done)
+			for range 2 {
+				in <- sig
+				time.Sleep(signalEchoTime / 2)
+			}
+			if len(out) != want {
+				t.Errorf("of two quick signals %q, %d were relayed, want %d", sig, len(out), want)
+			}
+		})
+	}
+}
