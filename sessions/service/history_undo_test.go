@@ -220,6 +220,27 @@ func TestUndoRefusesAParentThatWasRecreatedWithAnotherACL(t *testing.T) {
 	}
 }
 
+// An ephemeral znode has no timeline, so a change of its ACL does not show that the history has forgotten a write.
+func TestUndoIgnoresAChangeOfAnEphemeralsACL(t *testing.T) {
+	key, ephemeral := znode.SessionKey{1}, znode.MustPath("/a/e")
+	s := newUndoScene(t, largeHistory)
+	s.play("/a/job=")
+	for _, txn := range []*znode.Txn{
+		{Ops: []znode.Op{znode.OpenSessionOp(key, 60_000)}},
+		{Ops: []znode.Op{znode.CreateOp(ephemeral, "", znode.Ephemeral)}, Session: &key},
+		{Ops: append(parseOps("/a/b=new"), znode.SetACLOp(ephemeral, permissiveACL("ann")))},
+	} {
+		if r := s.Apply(txn); r.Code != znode.OK {
+			t.Fatalf("the transaction %+v returned %v, want ok", txn.Ops, r.Code)
+		}
+	}
+	request := RevertRequest{Path: znode.MustPath("/a"), Transaction: s.State().Zxid, Recursive: true}
+	s.play("/a/job", "evict")
+	if _, err := s.undo(request); err != nil || s.State().Tree.Get(znode.MustPath("/a/b")) != nil {
+		t.Errorf("the undo returned %v, want it to delete /a/b", err)
+	}
+}
+
 // Each case undoes the second transaction, which wrote /a/b.
 func TestUndoBlamesAnEarlierValueOnlyIfThereWasOne(t *testing.T) {
 	const lost, unknown = "the earlier value of /a/b", "whether there was already a znode at /a/b"
