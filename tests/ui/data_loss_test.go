@@ -308,6 +308,27 @@ func TestThePageAdoptsTheConfigurationOfAnotherCluster(t *testing.T) {
 	p.See("This page is read-only.", "my draft")
 }
 
+// Text in a filter is not in the URL until Enter is pressed, so a new banner must not reload the view from the URL.
+func TestTypedTextSurvivesAChangeOfTheBanner(t *testing.T) {
+	t.Parallel()
+	staging := serve(t, harness.Env{"HOLT_UI_BANNER": "staging"})
+	production := serve(t, harness.Env{"HOLT_UI_BANNER": "production"})
+	put(t, staging, "/app", "first")
+	put(t, production, "/app", "second")
+	front := startProxy(t, staging)
+	p := chromium.Open(t, front.URL+"/ui/#/events", Options{})
+	p.See("staging", "Following /", "Live")
+	p.Fill("Path", "/typed")
+	next := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: production.HTTPAddr})
+	front.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		next.ServeHTTP(w, r)
+		return true
+	})
+	staging.Kill()
+	p.Until("the title follows", `document.title.includes("production")`)
+	p.Value("Path", "/typed")
+}
+
 // A file input fires cancel when its picker is cancelled, and when the same file is chosen again.
 func TestTheFilePickerDoesNotCloseItsDialog(t *testing.T) {
 	t.Parallel()
