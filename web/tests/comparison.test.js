@@ -177,3 +177,9 @@ test("a difference keeps a short sample of each value, around the first differen
     "/long": { a: sample("1"), b: sample("2") },
   })
 })
+
+test("a directory without data has a sample if the other side has a value", async () => {
+  const server = new Server({ "/a": "text", "/a/n": "5", "/b": "", "/b/n": "5" })
+  const { differences: [{ values }] } = await compare(server, "/a", "/b")
+  assert.deepEqual([values.a?.data, values.b?.data], ["text", ""])
+})

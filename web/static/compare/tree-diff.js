@@ -155,19 +155,20 @@ function differingAttributes(a, b, options) {
   return what
 }
 
-/** Returns the parts of two values around their first difference, so that a row needs no further read.
+/** Returns the parts of two values around their first difference, so that a row needs no further read. A directory
+ * without data has no sample, unless the other side has a value.
  * @param {TreeLine | null} a @param {TreeLine | null} b */
 function samples(a, b) {
   const areDifferentTexts = a?.encoding === "utf8" && b?.encoding === "utf8" && a.data !== b.data
   const first = areDifferentTexts ? commonPrefixLength(a.data, b.data) : 0
-  return { a: a && sample(a, first), b: b && sample(b, first) }
+  const isBareDirectory = !a?.data && !b?.data && [a, b].every((line) => !line || line.stat?.num_children)
+  return isBareDirectory ? { a: null, b: null } : { a: a && sample(a, first), b: b && sample(b, first) }
 }
 
-/** Returns the text around an offset, the size of binary data, or null for a directory without data.
- * @param {TreeLine} line @param {number} offset @returns {Value | null} */
+/** Returns the text around an offset, or the size of binary data.
+ * @param {TreeLine} line @param {number} offset @returns {Value} */
 function sample(line, offset) {
-  const { data, encoding, stat } = line
-  if (!data && stat?.num_children) return null
+  const { data, encoding } = line
   if (data && encoding === "base64") return { size: bytesOf(line).length }
   const part = data.slice(Math.max(0, offset - SAMPLE_REACH), offset + SAMPLE_REACH)
   // A slice refers to the whole text, and would keep it in memory.
