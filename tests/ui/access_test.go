@@ -313,11 +313,16 @@ func TestPolicyDialogsLoseNeitherEditsNorProtection(t *testing.T) {
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/access", Options{})
 	signInAs(p, "root")
-	p.Click("button", "Edit the policy of /teams/pay")
-	p.Within("dialog", "Policy").Click("checkbox", "Edit data")
 	p.Answer(true)
-	p.Press("Escape")
-	p.Asked(1)
+	for _, clicks := range []int{1, 2} { // The second click takes the edit back, so there is no second question.
+		p.Click("button", "Edit the policy of /teams/pay")
+		for range clicks {
+			p.Within("dialog", "Policy").Click("checkbox", "Edit data")
+		}
+		p.Press("Escape")
+		p.Gone("dialog", "Policy")
+		p.Asked(1)
+	}
 
 	p.Click("button", "Remove the policy of /teams/pay")
 	d := p.Within("dialog", "Remove a policy")
