@@ -331,4 +331,13 @@ func TestPolicyDialogsLoseNeitherEditsNorProtection(t *testing.T) {
 	d.Click("button", "Remove")
 	d.See("The policies above this path have changed")
 	send(t, m, "root", "GET", "/v1/policies/teams/pay", "")
+
+	// A check that gets no response does not prevent the removal.
+	Eval[bool](p, `{
+		const fetch = window.fetch
+		window.fetch = (url, ...rest) => String(url).includes("whoami") ? Promise.reject(new TypeError("lost")) : fetch(url, ...rest)
+		true
+	}`)
+	d.Click("button", "Remove")
+	p.See("The policy of /teams/pay was removed.")
 }
