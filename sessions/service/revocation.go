@@ -24,7 +24,7 @@ func (s *Service) ConfirmLogin(ctx context.Context, c *Caller) error {
 }
 
 func (s *Service) confirmLoginWithin(ctx context.Context, c *Caller, wait time.Duration) error {
-	if c.Identity.DependsOnAccounts() && !s.hasRecentState() {
+	if s.mustCatchUpFor(c) {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		if _, err := s.reader.Linearizable(ctx); err != nil {
@@ -32,6 +32,11 @@ func (s *Service) confirmLoginWithin(ctx context.Context, c *Caller, wait time.D
 		}
 	}
 	return s.logins.Check(&c.Identity)
+}
+
+// mustCatchUpFor reports whether this member may have missed a revocation of the caller's credentials.
+func (s *Service) mustCatchUpFor(c *Caller) bool {
+	return c.Identity.DependsOnAccounts() && !s.hasRecentState()
 }
 
 // hasRecentState reports whether this member has applied all but the last few seconds of writes. A Reader that cannot say so
