@@ -136,6 +136,11 @@ func TestSessionsOfAClientShareOneRenewal(t *testing.T) {
 func TestKeepaliveBatchIsSplitAtTenThousandSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
+		// After a response that takes no time, the first batch's sessions could be due soon enough to join the second batch too.
+		s.onRenewal = func(string, *http.Request, []string) (*http.Response, error) {
+			time.Sleep(time.Millisecond)
+			return nil, nil
+		}
 		s.open(10_002, 6*time.Second)
 		if got := s.requestsDuring(2 * time.Second); got != "[10000 2]" && got != "[2 10000]" {
 			t.Errorf("the requests had %s sessions, want 10000 and 2", got)
