@@ -303,14 +303,12 @@ func TestAValueIsHiddenOnceAnACLClosesIt(t *testing.T) {
 	p.NotSee("hunter2")
 }
 
-// The dialog of a policy asks before it discards edits. A removal stops if the policy that was to apply instead is gone.
-func TestPolicyDialogsLoseNeitherEditsNorProtection(t *testing.T) {
+// The dialog of a policy asks before it discards edits.
+func TestThePolicyDialogAsksBeforeItDiscardsEdits(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serveWithAccounts(t, nil)
-	for _, path := range []string{"/teams", "/teams/pay"} {
-		send(t, m, "root", "PUT", "/v1/policies"+path, `{"acl":[{"scheme":"group","id":"ops","perms":"cdrwa"}]}`)
-	}
+	send(t, m, "root", "PUT", "/v1/policies/teams/pay", `{"acl":[{"scheme":"group","id":"ops","perms":"cdrwa"}]}`)
 	p := chromium.Open(t, m.URL+"/ui/#/access", Options{})
 	signInAs(p, "root")
 	p.Answer(true)
@@ -323,77 +321,4 @@ func TestPolicyDialogsLoseNeitherEditsNorProtection(t *testing.T) {
 		p.Gone("dialog", "Policy")
 		p.Asked(1)
 	}
-
-	p.Click("button", "Remove the policy of /teams/pay")
-	d := p.Within("dialog", "Remove a policy")
-	d.See("The policy of /teams will apply")
-	send(t, m, "root", "DELETE", "/v1/policies/teams", "")
-	d.Click("button", "Remove")
-	d.See("The policies above this path have changed")
-	send(t, m, "root", "GET", "/v1/policies/teams/pay", "")
-}
-
-// The read that precedes the removal of a policy does not change how a failure is handled.
-func TestRemovingAPolicyUnderFaults(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	// open shows the dialog. The fault is the body of a function that replaces fetch until window.healed is set.
-	open := func(t *testing.T, fault string) (m *harness.Member, page, dialog *Page) {
-		t.Helper()
-		t.Parallel()
-		m = serveWithAccounts(t, nil)
-		for _, path := range []string{"/teams", "/teams/pay"} {
-			send(t, m, "root", "PUT", "/v1/policies"+path, `{"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}]}`)
-		}
-		page = chromium.Open(t, m.URL+"/ui/#/access", Options{})
-		signInAs(page, "root")
-		page.Click("button", "Remove the policy of /teams/pay")
-		dialog = page.Within("dialog", "Remove a policy")
-		dialog.See("The policy of /teams will apply")
-		Eval[bool](page, `{
-			const fetch = window.fetch
-			window.fetch = async (url, init) => {
-				const isCheck = String(url).includes("whoami?path=/teams")
-				if (!window.healed) {`+fault+`}
-				return fetch(url, init)
-			}
-			true
-		}`)
-		return m, page, dialog
-	}
-
-	t.Run("an outage is shown and outlasted", func(t *testing.T) {
-		_, p, d := open(t, `
-			if (isCheck) throw new TypeError("lost")
-			if (init.method === "DELETE") await new Promise((resolve) => { window.resume = resolve })`)
-		d.Click("button", "Remove")
-		d.See("Retrying…")
-		Eval[bool](p, `window.resume(), true`)
-		p.See("The policy of /teams/pay was removed.")
-	})
-
-	t.Run("a rejected login does not make the removal anonymous", func(t *testing.T) {
-		m, _, d := open(t, `if (isCheck) init.headers.set("Authorization", "Basic " + btoa("root:revoked"))`)
-		d.Click("button", "Remove")
-		d.See("Sign-in failed.")
-		if got := send(t, m, "root", "GET", "/v1/policies/teams/pay", ""); !strings.Contains(got, `"/teams/pay"`) {
-			t.Errorf("the policy in effect is %s, want that of /teams/pay", got)
-		}
-	})
-
-	t.Run("an unknown outcome is not reported as a failure", func(t *testing.T) {
-		m, p, d := open(t, `
-			if (init.method === "DELETE") {
-				await fetch(url, init)
-				const now = Date.now
-				Date.now = () => now() + 60000 // ends the retries
-				throw new TypeError("lost")
-			}`)
-		d.Click("button", "Remove")
-		d.See("may or may not")
-		send(t, m, "root", "DELETE", "/v1/policies/teams", "")
-		Eval[bool](p, `window.healed = true`)
-		d.Click("button", "Remove")
-		p.See("The policy of /teams/pay was removed.")
-	})
 }

@@ -13,7 +13,7 @@ const INCONCLUSIVE_CODES = [
   "cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt", "replaced",
   "proxy_login", "read_only",
 ]
-export const RETRYABLE_CODES = ["outcome_unknown", "no_leader", "behind", "throttled", "shutting_down", "unreachable"]
+const RETRYABLE_CODES = ["outcome_unknown", "no_leader", "behind", "throttled", "shutting_down", "unreachable"]
 // Errors after which a request that was sent may have been applied.
 const UNKNOWN_CODES = ["outcome_unknown", "unreachable", "cancelled"]
 
