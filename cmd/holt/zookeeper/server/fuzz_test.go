@@ -54,12 +54,14 @@ func FuzzDecoder(f *testing.F) {
 		}
 		f.Add(slices.Repeat(input, 2), uint16(500))
 		f.Add(slices.Repeat(input, 2), uint16(65535))
+		f.Add(input[:size], uint16(65535)) // The input ends within a frame, just as the buffer is full.
 	}
 	f.Fuzz(func(t *testing.T, input []byte, chunk uint16) {
 		var claim limits.Claim
 		must(limits.New(limits.Config{})).Open(&claim, limits.ClientID{}, time.Now())
-		r := frameReader{src: chunkReader{bytes.NewReader(input), int(chunk) + 1}, claim: &claim, acquire: claim.Acquire}
-		r.hasInput = func() bool { return chunk%2 == 1 }
+		unread := bytes.NewReader(input)
+		r := frameReader{src: chunkReader{unread, int(chunk) + 1}, claim: &claim, acquire: claim.Acquire}
+		r.hasInput = func() bool { return chunk%2 == 1 && unread.Len() > 0 } // As for a socket, the end of the input does not count.
 		var groups [][]byte
 		for frames, err := r.next(); err == nil; frames, err = r.next() {
 			if len(frames) <= busyBufferBytes { // A larger frame must stay intact without a copy.
