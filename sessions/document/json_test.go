@@ -47,8 +47,12 @@ func wantRoundTrip(t *testing.T, m *znode.Machine) {
 		}
 		for _, options := range map[bool][]string{false: {"", "typed "}, true: {"", "text "}}[format.Text] {
 			plan := mustPlan(t, m, "prune swap "+options+string(text)) // Without a swap, JSON's false over False gets a warning.
-			if err != nil || len(plan.Steps) > 0 || options != "" && warningsOf(plan) != nil {
-				t.Fatalf("writing back %s%q has the steps %+v and the warnings %q (%v), want none", options, text, plan.Steps, warningsOf(plan), err)
+			// YAML whose first key is like a=b always gets a warning, because it looks like a properties file.
+			warnings := slices.DeleteFunc(warningsOf(plan), func(warning string) bool {
+				return assignment.Match(text) && strings.HasSuffix(warning, "not at the equals sign")
+			})
+			if err != nil || len(plan.Steps) > 0 || options != "" && len(warnings) > 0 {
+				t.Fatalf("writing back %s%q has the steps %+v and the warnings %q (%v), want none", options, text, plan.Steps, warnings, err)
 			}
 		}
 	}
@@ -74,6 +78,7 @@ func FuzzEncode(f *testing.F) {
 			f.Add("<<", data, uint8(recorded))
 		}
 	}
+	f.Add("env=prod", "1", uint8(znode.NoType))
 	f.Fuzz(func(t *testing.T, name, data string, recorded uint8) {
 		if path, err := znode.ParsePath("/app/" + name); err == nil {
 			m := newMachine()
