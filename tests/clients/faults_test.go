@@ -3,10 +3,7 @@ package clients
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -178,34 +175,4 @@ func checkEvents(t *testing.T, d *driver, log []logEntry) {
 	if len(d.printed("reset")) > 0 {
 		t.Errorf("%s: the watch was reset although the history reaches back to its start", d.language)
 	}
-}
-
-// The response that opens a session is lost, so the client confirms the replay with a keepalive, which reaches a frozen
-// member. The client leaves that member in time, although a quarter of the session's timeout is longer than the whole call.
-func TestALongSessionOpensBesideAFrozenMember(t *testing.T) {
-	t.Parallel()
-	m := bin.NewMember(t, "a").Start().Ready()
-	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
-		d := startDriver(t, language, []*harness.Member{m, m, m}, 30*time.Second, 10*time.Minute)
-		var hasDropped atomic.Bool
-		var frozen atomic.Pointer[string]
-		d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-			if r.URL.Path == "/v1/sessions" && !hasDropped.Swap(true) {
-				respondAfter(w, r, next, func() { panic(http.ErrAbortHandler) })
-			}
-			if strings.HasSuffix(r.URL.Path, "/keepalive") {
-				frozen.CompareAndSwap(nil, &r.Host)
-			}
-			if host := frozen.Load(); host != nil && *host == r.Host {
-				<-r.Context().Done()
-				panic(http.ErrAbortHandler)
-			}
-			next.ServeHTTP(w, r)
-		})
-		d.send("session", "/"+language)
-		d.await("session", 1)
-		if frozen.Load() == nil {
-			t.Error("the client used a replayed session without a keepalive, want one")
-		}
-	})
 }

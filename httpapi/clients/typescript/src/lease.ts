@@ -60,8 +60,7 @@ export class Lease extends Lifetime {
         const { json, sent, http } = await cluster.call<Opened>(request);
         // A replayed response says nothing about when the session was opened.
         const fresh = !http.header("idempotent-replayed") && sent.elapsed <= json.timeout_ms / 3;
-        // Without health checks, a frozen member could use up the whole call if the session's timeout is long.
-        return new Lease(closer, json, fresh ? sent : await renew(cluster, json, { patience, ...limits }));
+        return new Lease(closer, json, fresh ? sent : await renew(cluster, json, limits));
       } catch (error) {
         limits.signal?.throwIfAborted();
         if (mustDropName(error)) {

@@ -74,13 +74,12 @@ class Lease(Lifetime):
         self._renewed = response.sent
         # A replayed response says nothing about when the session was opened.
         if response.replayed or self._renewed.elapsed() > self.timeout / 3:
-            # Without health checks, a frozen member could use up the whole call if the session's timeout is long.
-            self._renewed = self._renew(parent, self.cluster.timeout, patience=patience)
+            self._renewed = self._renew(parent, self.cluster.timeout)
 
-    def _renew(self, lifetime: Lifetime, timeout: float, copy: int = 0, patience: float | None = None) -> Stopwatch:
+    def _renew(self, lifetime: Lifetime, timeout: float, copy: int = 0) -> Stopwatch:
         route = f"/v1/sessions/{self._id}/keepalive"
         request = Request("POST", route, lifetime=lifetime, timeout=timeout, renewal_timeout=self.timeout / 4)
-        request.copy, request.patience = copy, patience
+        request.copy = copy
         request.on_retry = self._note_failure  # The lease can end before the call does.
         return self.cluster.call(request).sent
 
