@@ -126,6 +126,16 @@ func cancelTasks(t *testing.T, seed uint64) {
 		all = append(all, p)
 		endpoints = append(endpoints, p.url)
 	}
+	// A keepalive waits for a frozen member for a quarter of the session's timeout, which is longer here than a whole call.
+	// The one that confirms a replayed opening would then fail its caller, so the proxies end it sooner.
+	all.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if strings.HasSuffix(r.URL.Path, "/keepalive") {
+			ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
+			defer cancel()
+			r = r.WithContext(ctx)
+		}
+		next.ServeHTTP(w, r)
+	})
 	cmd := command(t, []string{"HOLT_ENDPOINTS=" + strings.Join(endpoints, ",")}, python(), "-W", "error", "cancel_async.py", fmt.Sprint(seed))
 	log := harness.NewLog(t, "cancel_async.py")
 	cmd.Stdout, cmd.Stderr = log, log
