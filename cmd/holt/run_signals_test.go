@@ -237,7 +237,8 @@ func testSignalCell(t *testing.T, event stopEvent, program countedProgram) {
 			}
 		}
 	}
-	check("under holt", line, underHolt, false)
+	// A timeout around holt sends each signal twice, and holt relays every SIGHUP so that no reload is lost.
+	check("under holt", line, underHolt, program.around != "" && event.signal == "SIGHUP")
 	if event.kind != loss {
 		check("without holt", program.around+cmp.Or(program.plain, program.line), withoutHolt, program.repeats)
 	}
