@@ -93,6 +93,23 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	expect(cli.ExitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")
 }
 
+// SIGINT can end the reload before it has cancelled the subcommand's context, which here it never does. holt must still stop
+// the background processes of its commands. The check starts one, so that it exists before the signal is sent.
+func TestAnInterruptedRenderLeavesNothingRunning(t *testing.T) {
+	serve(t)
+	renderDir(t, "text")
+	exit, _, message := holt(t.Context(), "", "render", "t", "-o", "out",
+		"--check", "sleep 300 >/dev/null 2>&1 & echo $! >daemon", "--reload", "kill -INT "+strconv.Itoa(os.Getpid())+"; sleep 300")
+	if exit == cli.ExitDone || !strings.Contains(message, "holt was interrupted") {
+		t.Fatalf("got status %d and %q, want a failure that names the interruption", exit, message)
+	}
+	pid := strings.TrimSpace(fileText("daemon"))
+	if pid == "" {
+		t.Fatal("the check has recorded no process ID")
+	}
+	awaitDeath(t, pid)
+}
+
 // render --watch debounces changes, and recovers from a missing znode, a failed check, a failed reload and an outage.
 func TestRenderWatch(t *testing.T) {
 	tier.Slow(t)
