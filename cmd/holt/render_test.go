@@ -98,10 +98,13 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 func TestAnInterruptedRenderLeavesNothingRunning(t *testing.T) {
 	serve(t)
 	renderDir(t, "text")
-	exit, _, message := holt(t.Context(), "", "render", "t", "-o", "out",
-		"--check", "sleep 300 >/dev/null 2>&1 & echo $! >daemon", "--reload", "kill -INT "+strconv.Itoa(os.Getpid())+"; sleep 300")
-	if exit == cli.ExitDone || !strings.Contains(message, "holt was interrupted") {
-		t.Fatalf("got status %d and %q, want a failure that names the interruption", exit, message)
+	var log testutil.Buffer // The output of both commands is copied to it at the same time.
+	exit := execute(t.Context(), &commands{}, []string{
+		"render", "t", "-o", "out", "--check", "sleep 300 >/dev/null 2>&1 & echo $! >daemon",
+		"--reload", "kill -INT " + strconv.Itoa(os.Getpid()) + "; sleep 300",
+	}, &cli.Console{Out: &log, Err: &log})
+	if exit == cli.ExitDone || !strings.Contains(log.String(), "holt was interrupted") {
+		t.Fatalf("got status %d and %q, want a failure that names the interruption", exit, &log)
 	}
 	pid := strings.TrimSpace(fileText("daemon"))
 	if pid == "" {
