@@ -746,13 +746,15 @@ func testLockScripts(t *testing.T, tools scriptTools) {
 	r.wantData("/progress", "invoices")
 }
 
-// testNightlyScript runs the script of docs/guides/cron.md on three hosts at once, and then once more.
+// testNightlyScript runs the script of docs/guides/cron.md on three hosts at once, and then once more. In the next night,
+// daylight saving time has begun, so the job's time falls on the same day in UTC.
 func testNightlyScript(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	script := manualText(t, "guides/cron.md", "(?s)# With curl alone\n.*?(#!/bin/sh.*?)```")
-	r.write("nightly.sh", strings.Replace(script, "$(date -u +%F)", "$1", 1))
+	r.write("nightly.sh", "export TZ=CET-1CEST,M3.5.0,M10.5.0/3\n"+strings.Replace(script, "+%F", `-d "@$1" +%F`, 1))
+	const first, second = "1806193800", "1806276600" // 01:30 in Berlin on March 28 and 29, 2027
 	var output string
-	for _, nights := range [][]string{{"2030-01-01", "2030-01-01", "2030-01-01"}, {"2030-01-01", "2030-01-02"}} {
+	for _, nights := range [][]string{{first, first, first}, {first, second}} {
 		var hosts []*runningScript
 		for _, night := range nights {
 			hosts = append(hosts, r.start("nightly.sh", night))
