@@ -37,6 +37,7 @@ func TestHarmlessRaftErrorsAreNotLoggedAsErrors(t *testing.T) {
 		{"failed to get log", raft.ErrLogNotFound, ""},
 		{"failed to get log", syscall.EIO, "ERROR"},
 		{"failed to take snapshot", reset, "ERROR"},
+		{"failed to take snapshot", errors.New("cannot take snapshot now, wait until the configuration entry at 9 has been applied"), ""},
 	} {
 		var out bytes.Buffer
 		raftLogger(slog.New(slog.NewTextHandler(&out, nil))).Error(c.msg, "error", c.err)

@@ -75,12 +75,21 @@ func (c *servedCluster) ended(o znode.Owner) time.Time {
 	return c.ends[o]
 }
 
-// withServedCluster runs a test in a synctest bubble with a ready servedCluster.
+// withServedCluster runs a test in a synctest bubble with a ready servedCluster. cfg.Attach may supply the members' settings.
 func withServedCluster(t *testing.T, cfg raftfsmtest.Config, test func(t *testing.T, c *servedCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &servedCluster{t: t, ends: map[znode.Owner]time.Time{}}
-		cfg.Attach = c.attach
+		settings := cfg.Attach
+		cfg.Attach = func(i int) (a raftfsmtest.Attachment) {
+			if settings != nil {
+				a = settings(i)
+			}
+			served := c.attach(i)
+			a.Watchers, a.Sessions = served.Watchers, served.Sessions
+			a.Opened, a.Closed = served.Opened, served.Closed
+			return a
+		}
 		c.Cluster = raftfsmtest.New(t, cfg)
 		c.WaitReady()
 		test(t, c)

@@ -181,6 +181,77 @@ func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	}
 }
 
+// A new cluster whose founders have AwaitInit awaits data until its first write, also across restarts.
+// A cluster that began without the setting keeps serving although it has no data.
+func TestOnlyANewClusterAwaitsInit(t *testing.T) {
+	founder := raftfsmtest.Attachment{AwaitInit: true}
+	for _, tt := range []struct {
+		name               string
+		first              []raftfsmtest.Attachment
+		wantData, wantInit bool
+	}{
+		{"a sole founder", []raftfsmtest.Attachment{founder}, true, true},
+		{"three founders", []raftfsmtest.Attachment{founder, founder, founder}, true, true},
+		{"a restore", []raftfsmtest.Attachment{founder, founder, {AwaitInit: true, AwaitData: true}}, true, false},
+		{"an import", []raftfsmtest.Attachment{founder, founder, {AwaitInit: true, AwaitImport: true}}, true, false},
+		{"an existing member", make([]raftfsmtest.Attachment, 1), false, false},
+		{"an existing cluster", make([]raftfsmtest.Attachment, 3), false, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			restarted := false
+			cfg := raftfsmtest.Config{Members: len(tt.first), Attach: func(i int) raftfsmtest.Attachment {
+				a := tt.first[i]
+				a.AwaitInit = a.AwaitInit || restarted
+				a.Capacity = raftfsm.Capacity{QuotaBytes: 64 << 20}
+				return a
+			}}
+			withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+				want := func(data, init bool) {
+					t.Helper()
+					wantAwaitsData(t, c, data)
+					for i := range c.Len() {
+						if got := c.Node(i).Status().AwaitsInit; got != init {
+							t.Fatalf("AwaitsInit = %t on %s, want %t", got, c.Name(i), init)
+						}
+					}
+				}
+				want(tt.wantData, tt.wantInit)
+				restarted = true
+				for i := range c.Len() {
+					c.Crash(i)
+				}
+				for i := range c.Len() {
+					c.Start(i)
+				}
+				time.Sleep(time.Minute)
+				want(tt.wantData, tt.wantInit)
+				if _, err := c.Node(0).Propose(t.Context(), &znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}); err != nil {
+					t.Fatalf("Propose() = %v, want nil", err)
+				}
+				want(false, false)
+			})
+		})
+	}
+}
+
+// A member that has dialed the others and was then removed is no evidence of an earlier cluster.
+func TestANewClusterStillAwaitsInitAfterARemoval(t *testing.T) {
+	founder := raftfsmtest.Attachment{AwaitInit: true, Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
+	withCluster(t, raftfsmtest.Config{Attach: func(int) raftfsmtest.Attachment { return founder }}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		wantAwaitsData(t, c, true)
+		c.Node(2).Reports(t.Context())
+		c.Crash(2)
+		time.Sleep(time.Minute)
+		if err := c.Node(0).RemoveMember(t.Context(), c.Name(2)); err != nil {
+			t.Fatalf("RemoveMember() = %v, want nil", err)
+		}
+		time.Sleep(time.Minute)
+		if s := c.Node(0).Status(); !s.AwaitsInit || len(s.EarlierMembers) > 0 {
+			t.Errorf("the status is %+v, want AwaitsInit without EarlierMembers", s)
+		}
+	})
+}
+
 // Three of five initial members run, and one of them is configured to wait for a restore (AwaitData). AwaitsData must
 // be true on all three.
 func TestAnIncompleteClusterAwaitsData(t *testing.T) {

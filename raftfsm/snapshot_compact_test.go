@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"bytes"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,6 +101,57 @@ func TestSnapshotDuringARestoreIsPostponedWithoutAWarning(t *testing.T) {
 		}
 		if n.snapshotRetry.Load() == nil {
 			t.Error("no retry is scheduled for the postponed snapshot")
+		}
+	})
+}
+
+// hookedFSM calls a function before it takes its next snapshot.
+type hookedFSM struct {
+	raft.MockFSM
+	beforeSnapshot func()
+}
+
+func (f *hookedFSM) Snapshot() (raft.FSMSnapshot, error) {
+	if hook := f.beforeSnapshot; hook != nil {
+		f.beforeSnapshot = nil
+		hook()
+	}
+	return f.MockFSM.Snapshot()
+}
+
+// A change of membership is committed while the state machine is still behind it, as on a member that replays the log after it has
+// joined. The library refuses that snapshot. It must be repeated, and not reported as a failure.
+func TestSnapshotBehindAChangeOfMembershipIsPostponedWithoutAWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, n := newTestFSM()
+		var logged bytes.Buffer
+		n.cfg = Config{Name: "a"}.withDefaults()
+		n.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		n.snapshots = background.Track(n.log, snapshotTask)
+		f := &hookedFSM{beforeSnapshot: func() {
+			n.raft.AddNonvoter("b", "b", 0, 0)
+			time.Sleep(time.Second)
+		}}
+		store := raft.NewInmemStore()
+		addr, trans := raft.NewInmemTransport("a")
+		var err error
+		n.raft, err = raft.NewRaft(n.raftConfig(), f, store, store, raft.NewInmemSnapshotStore(), trans)
+		noError(t, err)
+		defer func() { noError(t, n.raft.Shutdown().Error()) }()
+		noError(t, n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: addr}}}).Error())
+		time.Sleep(time.Minute)
+		write := func() { noError(t, n.raft.Apply([]byte("entry"), 0).Error()) } //nolint:forbidigo // This node has no outbox.
+		write()
+
+		n.snapshotNow()
+		if failures := n.counts.snapshotFails.Load(); failures > 0 || n.snapshotRetry.Load() == nil {
+			t.Fatalf("counted %d failures and scheduled the retry %v, want no failure and a retry", failures, n.snapshotRetry.Load())
+		}
+		write()
+		n.snapshotNow()
+		noError(t, n.raft.Shutdown().Error())
+		if n.snapshotRetry.Load() != nil || strings.Contains(logged.String(), "snapshot") {
+			t.Errorf("the retry left %v scheduled, and the log is %q; want a snapshot without a warning", n.snapshotRetry.Load(), logged.String())
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +21,118 @@ func TestCheckFilesAcceptsTheStoresOwnReplacementOfTheLog(t *testing.T) {
 	}
 	if err := store.CheckFiles(); err != nil {
 		t.Errorf("CheckFiles() after Shrink() = %v, want nil", err)
+	}
+}
+
+// openGuardedStore returns a store in a new directory, and its log as Raft uses it.
+func openGuardedStore(t *testing.T) (store *Store, logs *Logs, dir string) {
+	dir = filepath.Join(t.TempDir(), "data")
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
+	t.Cleanup(func() { store.Close() })
+	logs, _, err = NewStores(Config{Raw: store, Stall: &Stall{}, Fatal: func(err error) { t.Errorf("fatal error: %v", err) }})
+	noError(t, err)
+	return store, logs, dir
+}
+
+// wantBlockedAppend starts an append that must not return for now, and returns the channel for its result.
+func wantBlockedAppend(t *testing.T, logs *Logs) <-chan error {
+	done := make(chan error, 1)
+	go func() { done <- logs.StoreLogs(entries(1, 1, 1)) }()
+	select {
+	case err := <-done:
+		t.Fatalf("StoreLogs() = %v, want it to block", err)
+	case <-time.After(time.Minute): // of virtual time
+	}
+	return done
+}
+
+// awaitLaterChangeTime touches a file until it has changed later than its copy. Within one tick of the file system's clock,
+// isSameFile cannot tell the two apart.
+func awaitLaterChangeTime(original, copied string) error {
+	const maxTouches = 10_000_000
+	var a, b unix.Stat_t
+	for range maxTouches {
+		err := errors.Join(os.Chmod(original, 0o600), unix.Stat(original, &a), unix.Stat(copied, &b))
+		if err != nil || a.Ctim.Nano() > b.Ctim.Nano() {
+			return err
+		}
+	}
+	return errors.New("the time of the file's last change does not advance")
+}
+
+func TestAnAppendWaitsUntilTheDirectoryIsBack(t *testing.T) {
+	for name, displace := range map[string]func(dir string) error{
+		"moved": func(dir string) error { return os.Rename(dir, dir+".kept") },
+		"replaced with its copy": func(dir string) error {
+			err := errors.Join(os.Rename(dir, dir+".kept"), os.CopyFS(dir, os.DirFS(dir+".kept")))
+			return errors.Join(err, awaitLaterChangeTime(filepath.Join(dir+".kept", JournalFile), filepath.Join(dir, JournalFile)))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, logs, dir := openGuardedStore(t)
+				noError(t, displace(dir))
+				done := wantBlockedAppend(t, logs)
+				noError(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".kept", dir)))
+				noError(t, <-done)
+			})
+		})
+	}
+}
+
+func TestAnAppendWithoutItsFilesFailsWhenTheStoreIsClosed(t *testing.T) {
+	for name, remove := range map[string]func(store *Store, dir string) error{
+		"the directory": func(_ *Store, dir string) error { return os.RemoveAll(dir) },
+		"only raft.db": func(store *Store, dir string) error {
+			defer store.CheckFiles() // The append itself examines only the journal.
+			return os.Remove(filepath.Join(dir, BoltFile))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store, logs, dir := openGuardedStore(t)
+				noError(t, remove(store, dir))
+				done := wantBlockedAppend(t, logs)
+				noError(t, store.Close())
+				if err := <-done; !isClosed(err) {
+					t.Errorf("StoreLogs() = %v, want the error of a closed store", err)
+				}
+			})
+		})
+	}
+}
+
+func TestAppendsContinueWhileTheNextStartWouldFindThem(t *testing.T) {
+	for name, change := range map[string]func(store *Store, dir string) error{
+		"a symbolic link": func(_ *Store, dir string) error {
+			return errors.Join(os.Rename(dir, dir+".new"), os.Symlink(dir+".new", dir))
+		},
+		"a hard link": func(_ *Store, dir string) error { return os.Link(filepath.Join(dir, JournalFile), dir+".link") },
+		"a copy":      func(_ *Store, dir string) error { return os.CopyFS(dir+".copy", os.DirFS(dir)) },
+		"compaction":  func(store *Store, _ string) error { return store.Shrink() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			store, logs, dir := openGuardedStore(t)
+			noError(t, change(store, dir))
+			noError(t, store.CheckFiles())
+			noError(t, logs.StoreLogs(entries(1, 1, 1)))
+		})
+	}
+}
+
+// BenchmarkAwaitFiles measures what the check of the journal's name adds to each sync.
+func BenchmarkAwaitFiles(b *testing.B) {
+	store, err := OpenStore(filepath.Join(b.TempDir(), "data"), testIdentity)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer store.Close()
+	b.ReportAllocs()
+	for b.Loop() {
+		if err := store.awaitFiles(); err != nil {
+			b.Fatal(err)
+		}
 	}
 }
 

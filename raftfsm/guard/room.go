@@ -31,16 +31,31 @@ func CapacityBytes(path string) uint64 {
 	return freeBytes(&st) + (st.Blocks-st.Bfree)*freeBytes(&oneBlock)
 }
 
-// UsedBytes returns the disk space that the files below dir occupy. It leaves out those that it cannot examine.
-func UsedBytes(dir string) (total int64) {
+// SameDisk reports whether two paths exist on the same file system.
+func SameDisk(a, b string) bool {
+	var statA, statB syscall.Stat_t
+	return syscall.Stat(a, &statA) == nil && syscall.Stat(b, &statB) == nil && statA.Dev == statB.Dev
+}
+
+// OwnBytes returns the disk space that the log and the snapshots in a data directory occupy. Other files in it do not count.
+func OwnBytes(dir string) (total int64) {
+	for _, name := range []string{BoltFile, JournalFile, SnapshotDir} {
+		total += usedBytes(filename.Join(dir, name))
+	}
+	return total
+}
+
+// usedBytes returns the disk space of a file, or of the files below a directory. It leaves out those that it cannot examine.
+func usedBytes(path string) (total int64) {
 	const blockBytes = 512
-	dir, err := filepath.EvalSymlinks(dir)
+	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return 0
 	}
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, _ error) error {
+	dir, top := filepath.Split(path)
+	_ = fs.WalkDir(os.DirFS(dir+"."), top, func(name string, _ fs.DirEntry, _ error) error {
 		var stat syscall.Stat_t
-		if syscall.Lstat(filename.Join(dir, name), &stat) == nil {
+		if syscall.Lstat(dir+name, &stat) == nil {
 			total += stat.Blocks * blockBytes
 		}
 		return nil

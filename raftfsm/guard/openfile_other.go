@@ -1,0 +1,5 @@
+//go:build !linux
+
+package guard
+
+func inodeAt(string) (found inode, ok bool) { return inode{}, false }
