@@ -62,6 +62,7 @@ func (a *API) reportCluster(req *request) error {
 	out := wire.ClusterReport{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
 	out.ClusterVersion, out.Lineage = s.ClusterVersion, s.Lineage.String()
 	out.AwaitingData = s.AwaitsData
+	out.AwaitingInit = s.AwaitsInit
 	out.MayDiagnose, out.MayAdminister = req.mayDiagnose(), a.service.RequireSuperuser(&req.caller) == nil
 	req.Header().Set("Holt-History-Bytes", strconv.FormatInt(out.HistoryBytes, 10))
 	out.Members = make([]wire.MemberReport, 0, len(s.Members))

@@ -232,7 +232,7 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 }
 
 // If an ACL hides one key of a document, requests that depend on that key get 403, but other keys can still be written.
-// Creating an unprotected znode below the hidden key returns a warning.
+// A new znode below the hidden key is hidden too.
 func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\na: 1").is(200)
@@ -246,9 +246,8 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	}
 	s.do(putApp+"?dry_run=true\n\na: 2").is(200).has("ETag", "")
 	s.do(putApp + "\n\na: 2").is(200)
-	if got := read[wire.DocumentWritten](s.do(putApp + basic("ann") + "\n\nsecret: {.: x, deep: x}")); len(got.Warnings) != 1 {
-		t.Errorf("creating a key below the hidden one returned the warnings %q, want one about the open znode", got.Warnings)
-	}
+	s.do(putApp + basic("ann") + "\n\nsecret: {.: x, deep: x}").is(200)
+	s.do("GET /v1/znodes/app/secret/deep").fails(403, wire.NoAuth)
 }
 
 // A policy on a part of a document denies only the requests that need a permission there.

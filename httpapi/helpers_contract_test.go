@@ -266,7 +266,7 @@ func (c *specValidator) find(u *url.URL) (path string, params map[string]string)
 	if id, ok := strings.CutPrefix(escaped, "/v1/cluster/members/"); ok {
 		return "/v1/cluster/members/{id}", map[string]string{"id": id}
 	}
-	for _, prefix := range []string{"/v1/znodes", "/v1/children", "/v1/tree", "/v1/find", "/v1/documents", "/v1/history", "/v1/revert", "/v1/locks", "/v1/queues", "/v1/claims", "/v1/acl", "/v1/policies", "/v1/quotas", "/v1/watch", "/ui"} {
+	for _, prefix := range []string{"/v1/znodes", "/v1/children", "/v1/tree", "/v1/find", "/v1/documents", "/v1/history", "/v1/revert", "/v1/locks", "/v1/queues", "/v1/claims", "/v1/acl", "/v1/policies", "/v1/quotas", "/v1/watch", "/v1/changed", "/ui"} {
 		rest, ok := strings.CutPrefix(escaped, prefix)
 		switch {
 		case ok && (rest == "" || rest == "/"):

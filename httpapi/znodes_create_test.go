@@ -70,7 +70,8 @@ func TestEveryModeCanBeCreatedAndReadBack(t *testing.T) {
 func TestPutKeepsTheModeOfAnExistingZnode(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a?mode=container").is(201)
-	s.do("PUT /v1/znodes/a?mode=persistent_with_ttl&ttl=5s&parents=true\n\nx").is(200)
+	s.do("PUT /v1/znodes/a?mode=persistent&parents=true\n\nx").is(200)
+	s.do("PUT /v1/znodes/a?mode=persistent_with_ttl&ttl=5s&parents=true\n\ny").fails(409, wire.NodeExists)
 	if z := read[wire.Znode](s.do("GET /v1/znodes/a?format=json").is(200)); z.Mode != "container" || z.Data != "x" {
 		t.Errorf("the znode is %+v, want a container with data x", z)
 	}

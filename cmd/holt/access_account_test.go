@@ -132,3 +132,19 @@ func TestACLGetEscapesControlCharacters(t *testing.T) {
 		t.Errorf("acl get printed %q, want escaped control characters", out)
 	}
 }
+
+// --no-password must not report success while a password keeps working. Provisioning can repeat it for an account without one.
+func TestUserAddWithoutAPasswordRefusesAnAccountThatHasOne(t *testing.T) {
+	node, file := accountServer(t)
+	t.Setenv("HOLT_USER", "root")
+	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
+	mustExit(t, cli.ExitDone, "secret", "user", "add", "ann")
+	before := node.Proposed()
+	_, stderr := mustExit(t, cli.ExitRefused, "", "user", "add", "ann", "--group", "pay", "--no-password")
+	if !strings.Contains(stderr, "holt user passwd") || node.Proposed() != before {
+		t.Errorf("user add --no-password printed %q after %d writes, want advice and no write", stderr, node.Proposed()-before)
+	}
+	for range 2 {
+		mustExit(t, cli.ExitDone, "", "user", "add", "billing", "--group", "pay", "--no-password")
+	}
+}

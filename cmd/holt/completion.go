@@ -86,7 +86,7 @@ func (cmd *completeCmd) znodes(ctx context.Context, word string, flags map[strin
 	if given, ok := flags["endpoints"]; ok {
 		cmd.Endpoints = strings.Split(given, ",")
 	}
-	cmd.SkipSync() // A stale suggestion is better than a slow one.
+	cmd.AcceptStaleReads() // A stale suggestion is better than a slow one.
 	c, err := cmd.Client()
 	if err != nil || word[0] != '/' {
 		return nil

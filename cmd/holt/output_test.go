@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -110,7 +109,7 @@ func TestOutputGoesToAPipeThatHasNoPath(t *testing.T) {
 	}
 }
 
-// If the output path is a link to the file that is standard output, the output is appended to that file.
+// If the output path names the descriptor of the file that is standard output, the output is appended to that file.
 func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 	serve(t)
 	for _, command := range []string{"export /app -o", "snapshot save", "render - -o"} {
@@ -120,10 +119,7 @@ func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 		}
 		fmt.Fprint(log, "earlier")
 		con := &cli.Console{In: strings.NewReader(`{{get "/app"}}`), Out: log, Err: io.Discard}
-		name := log.Name() + ".link" // On Linux, /dev/stdout is such a link.
-		if err := os.Symlink(log.Name(), name); err != nil {
-			t.Fatal(err)
-		}
+		name := fmt.Sprint("/dev/fd/", log.Fd())
 		exit := execute(t.Context(), &commands{}, append(strings.Fields(command), name), con)
 		log.Close()
 		got, err := os.ReadFile(log.Name())
@@ -156,15 +152,9 @@ func TestAnExportStillPrintsWarningsIfStdoutAndStderrAreOneFile(t *testing.T) {
 			t.Errorf("holt %s exited with %d and wrote %q, want 0 and a warning about the mode", command, exit, got)
 		}
 	}
-	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/sync" {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusServiceUnavailable)
-			fmt.Fprint(w, `{"status":503,"code":"no_leader"}`)
-		}
-	})
-	if exit, got := runWithMergedStreams(t, "export /app -o OUT"); exit != cli.ExitDone || !strings.Contains(got, "warning") {
-		t.Errorf("without a leader, the export exited with %d and wrote %q, want 0 and a warning", exit, got)
+	refuseSyncs(s)
+	if exit, got := runWithMergedStreams(t, "export /app -o OUT"); exit != cli.ExitUnreachable || !strings.Contains(got, "no_leader") {
+		t.Errorf("without a leader, the export exited with %d and wrote %q, want 6 and the reason", exit, got)
 	}
 }
 
@@ -208,6 +198,27 @@ func TestABackupStaysIntactIfStdoutAndStderrBothGoToItsFile(t *testing.T) {
 	if exit := execute(t.Context(), &commands{}, []string{"snapshot", "verify", file.Name()}, con); exit != cli.ExitDone {
 		t.Errorf("verifying a backup that was saved with 2>&1: exit status %d (%s), want 0", exit, &stderr)
 	}
+}
+
+// The name of a job's log has been mistyped, as in holt snapshot save nightly --force >>nightly.
+func TestABackupIsNotAppendedToAnEarlierOne(t *testing.T) {
+	serve(t)
+	t.Chdir(t.TempDir())
+	succeed(t, "snapshot save nightly")
+	file, err := os.OpenFile("nightly", os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if err := os.Symlink("nightly", "latest"); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"nightly", "latest"} {
+		if exit := execute(t.Context(), &commands{}, []string{"snapshot", "save", name, "--force"}, &cli.Console{Out: file, Err: io.Discard}); exit != cli.ExitUsage {
+			t.Errorf("snapshot save %s >>nightly: exit status %d, want %d", name, exit, cli.ExitUsage)
+		}
+	}
+	succeed(t, "snapshot verify nightly")
 }
 
 // Data arguments are stored byte for byte, even if they are not UTF-8. Paths and JSON must be valid UTF-8.

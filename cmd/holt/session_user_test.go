@@ -53,13 +53,10 @@ func TestLosingAGroupWarnsAboutTheUsersSessions(t *testing.T) {
 		{"user groups busy a b c", "", false},
 		{"user groups busy a b", "", true},
 		{"access apply -", "users: {busy: {groups: [a]}}", true},
-		{"user add busy --group d --no-password", "", true},
+		{"user add busy --group d", "secret", true},
 	} {
 		if _, stderr := mustExit(t, 0, tt.input, strings.Fields(tt.command)...); strings.Contains(stderr, "holt session kill --of") != tt.warns {
 			t.Errorf("holt %s printed %q, want a warning about sessions: %t", tt.command, stderr, tt.warns)
 		}
-	}
-	if _, stderr := mustExit(t, 0, "", "user", "add", "idle", "--no-password"); !strings.Contains(stderr, "already has a password") {
-		t.Errorf("user add --no-password for an account with a password printed %q, want a warning that it stays", stderr)
 	}
 }

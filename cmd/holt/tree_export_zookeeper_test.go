@@ -11,6 +11,7 @@ import (
 	"holt/cmd/holt/zookeeper"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/login"
 )
 
 // backupWithAccess writes a backup in which /app has the given ACL and, unless it is "", the given policy.
@@ -140,5 +141,24 @@ func TestDiffRejectsBadZookeeperArguments(t *testing.T) {
 		if !strings.Contains(message, want) || strings.Contains(message, "hunter2") {
 			t.Errorf("holt diff %s printed %q, want %q and no password", args, message, want)
 		}
+	}
+}
+
+// ZooKeeper's data directory cannot require a login, so the way back would open a cluster that has no ACLs at all.
+func TestExportToZookeeperNeedsForceToDropARequiredLogin(t *testing.T) {
+	for _, required := range []bool{true, false} {
+		_, file := accountServer(t, func(cfg *login.Config) { cfg.RequireLogin = required })
+		t.Setenv("HOLT_USER", "root")
+		t.Setenv("HOLT_PASSWORD_FILE", file("root"))
+		dir := filepath.Join(t.TempDir(), "zookeeper")
+		args := []string{"export", "/", "--to-zookeeper", dir}
+		if required {
+			_, stderr := mustExit(t, cli.ExitRefused, "", args...)
+			if _, err := os.Stat(dir); err == nil || !strings.Contains(stderr, "HOLT_REQUIRE_LOGIN") {
+				t.Errorf("the export printed %q and Stat() = %v, want a refusal that names the setting, and no directory", stderr, err)
+			}
+			args = append(args, "--force")
+		}
+		mustExit(t, cli.ExitDone, "", args...)
 	}
 }

@@ -202,7 +202,11 @@ func TestAnExportThatIsCutOff(t *testing.T) {
 			w.Header().Set("Holt-Znodes", "2")
 		},
 	} {
-		s.Before(handler)
+		s.Before(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/sync" {
+				handler(w, r)
+			}
+		})
 		file := filepath.Join(t.TempDir(), "out")
 		_, stderr := mustExit(t, cli.ExitUnreachable, "", "export", "/app", "-o", file)
 		if _, err := os.Stat(file); !strings.Contains(stderr, "interrupted after line 1") || !errors.Is(err, os.ErrNotExist) {

@@ -28,7 +28,7 @@ func (n *Node) Config() Config {
 			Cluster: n, Restore: n.Restore, RestoreWithAccess: n.RestoreWithAccess, RestoreGuardingAccess: n.RestoreGuardingAccess,
 			RestoreReturningPolicies: n.RestoreReturningPolicies, Import: n.Import,
 		},
-		ServiceConfig: ServiceConfig{Proposer: n, Reader: n, Sessions: n, Hub: n.Hub},
+		ServiceConfig: ServiceConfig{Proposer: n, Reader: n, Sessions: n, Monitor: n, Hub: n.Hub},
 		Logger:        slog.New(slog.DiscardHandler),
 	}
 }

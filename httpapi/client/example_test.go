@@ -241,6 +241,25 @@ func ExampleSession_Mutex() {
 	// Output: printed: true
 }
 
+func ExampleHeld_CheckOp() {
+	holt, done := dial()
+	defer done()
+	ctx := context.Background()
+
+	session, err := holt.OpenSession(ctx, 10*time.Second)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer session.Close(ctx)
+	lock, err := session.Mutex("/locks/printer").Lock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = holt.Txn(ctx, []wire.Op{lock.CheckOp(), client.PutOp("/printed", []byte("page 1"), client.Making{})})
+	fmt.Println("recorded:", err == nil)
+	// Output: recorded: true
+}
+
 // printPage stands for work that stops when its context is done. The printer remembers the highest fencing token and
 // rejects lower ones.
 func printPage(ctx context.Context, token uint64) bool { return ctx.Err() == nil && token > 0 }

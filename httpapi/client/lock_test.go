@@ -382,3 +382,39 @@ func TestLockHolderWithoutReadPermissionLearnsThatItsSessionWasKilled(t *testing
 		}
 	})
 }
+
+// A transaction with CheckOp is applied only while its lock is held, even if a later entry has the same path.
+func TestCheckOpFencesATransaction(t *testing.T) {
+	_, c := serve(t)
+	session, err := c.OpenSession(t.Context(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer session.Leave()
+	held, err := session.Mutex("/a").Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(data string) error {
+		_, err := c.Txn(t.Context(), []wire.Op{held.CheckOp(), client.PutOp("/fenced", []byte(data), client.Making{})})
+		return err
+	}
+	if err := write("held"); err != nil {
+		t.Fatalf("Txn() under the lock = %v, want nil", err)
+	}
+	if _, err := c.Delete(t.Context(), held.Path, client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	if err := write("deleted"); !errors.Is(err, client.NoNode) {
+		t.Errorf("Txn() after the entry was deleted = %v, want %v", err, client.NoNode)
+	}
+	if _, err := c.Create(t.Context(), held.Path, nil, client.Persistent); err != nil {
+		t.Fatal(err)
+	}
+	if err := write("replaced"); !errors.Is(err, client.BadVersion) {
+		t.Errorf("Txn() after the entry was replaced = %v, want %v", err, client.BadVersion)
+	}
+	if z, err := c.Get(t.Context(), "/fenced", client.Local); err != nil || string(z.Data) != "held" {
+		t.Errorf("Get() = %+v, %v, want the data \"held\"", z, err)
+	}
+}

@@ -24,6 +24,14 @@ type TreeLine struct {
 	SourceZxid uint64 `json:"source_zxid,omitempty"`
 }
 
+// SavedPolicy is the policy that was in effect at a znode in a backup. An import does not set it, but stops if a deleted subtree
+// would return to other readers.
+type SavedPolicy struct {
+	Path string     `json:"path"` // the path to which the policy was attached
+	Zxid uint64     `json:"zxid"` // that of the backup
+	ACL  []ACLEntry `json:"acl"`
+}
+
 // TreeCount is the response to GET /v1/tree{path}?count=true. Bytes is the total size of the data of the znode and its
 // descendants.
 type TreeCount struct {

@@ -20,6 +20,22 @@ func (alwaysHealthy) Sick() <-chan struct{}  { return nil }
 // as it responds must close their connections and refuse new ones.
 func (s *Service) Health() command.Health { return s.monitor.Health() }
 
+// RequireAttached returns an error with the code Behind if the consistency is Local, and this member knows that its state
+// may be arbitrarily old. Read calls it, and a long poll must do so again before it reports that nothing has changed.
+func (s *Service) RequireAttached(consistency Consistency) error {
+	if consistency != Local {
+		return nil
+	}
+	health := s.monitor.Health()
+	if health.Level < command.Detached {
+		return nil
+	}
+	if _, err := s.reader.State(); err != nil { // There is no last state to offer, and this error says why.
+		return err
+	}
+	return &Error{Code: Behind, Detail: health.String() + "; use another member, or add consistency=local to read its last state"}
+}
+
 // Sick returns a channel that is closed while this member is sick. Every request that waits for a change must then end, with
 // command.ErrSick if it needs an error, so that its client resumes on another member. The backend itself refuses writes,
 // renewals and linearizable reads.

@@ -183,6 +183,11 @@ func TestUndoIsExactOrSaysThatItIsNot(t *testing.T) {
 		{name: "an empty parent that was recreated null", path: "/a", steps: []string{"/a/b=1", "/a", "/a=null"}, want: "/a= /a/b=1 []"},
 		{name: "a null parent that was recreated with data", path: "/a", steps: []string{"/a=null /a/b=1", "/a", "/a=1"}, want: "bad_version"},
 		{name: "a parent with data that was recreated null", path: "/a", steps: []string{"/a=1 /a/b=1", "/a", "/a=null"}, want: "bad_version"},
+		{name: "a parent with data that a waiter has recreated", path: "/a", steps: []string{"/a=1 /a/b=1", "/a", "/a/lock="}, want: "/a=1 /a/b=1 /a/lock= []"},
+		{name: "a recreated parent that got data", path: "/a", steps: []string{"/a=1 /a/b=1", "/a", "/a/lock=", "/a=2"}, want: "bad_version"},
+		{name: "a recreated parent that was emptied", path: "/a", steps: []string{"/a=1 /a/b=1", "/a", "/a/lock=", "/a="}, want: "bad_version"},
+		{name: "a recreated parent that had a TTL", path: "/a", steps: []string{"+/a=1", "/a", "/a/lock="}, want: "/a=1 /a/lock= [{/a has_children}]"},
+		{name: "an unused parent that had a TTL", path: "/a", steps: []string{"+/a=1", "/a", "/a/lock=", "/a/lock"}, want: "+/a=1 []"},
 		{name: "an emptied key that is now null", path: "/a", steps: []string{"/a=1", "/a=", "/a=null"}, want: "bad_version"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -217,6 +222,52 @@ func TestUndoRefusesAParentThatWasRecreatedWithAnotherACL(t *testing.T) {
 	s.Apply(&znode.Txn{Ops: []znode.Op{znode.SetACLOp(root, permissiveACL("ann"))}})
 	if _, err := s.undo(RevertRequest{Path: root, Transaction: 2, Recursive: true}); err == nil || ErrorOf(err).Code != "bad_version" {
 		t.Errorf("the undo returned %v, want bad_version", err)
+	}
+}
+
+func TestUndoGivesARecreatedParentItsACLBack(t *testing.T) {
+	root := znode.MustPath("/a")
+	s := newUndoScene(t, largeHistory)
+	s.play("/a/b=1")
+	s.Apply(&znode.Txn{Ops: []znode.Op{znode.SetACLOp(root, permissiveACL("ann"))}})
+	s.play("/a", "/a/lock=")
+	if _, err := s.undo(RevertRequest{Path: root, Transaction: 3, Recursive: true}); err != nil {
+		t.Fatalf("the undo returned %v, want nil", err)
+	}
+	if got := s.State().Tree.Get(root).ACL(); got != permissiveACL("ann") || s.words() != "/a= /a/b=1 /a/lock=" {
+		t.Errorf("the undo left %q with the ACL %v, want both children and the earlier ACL", s.words(), got)
+	}
+}
+
+// A waiter gives its own ACL to the parents that it recreates. An ACL that a person chose for the parent is still a conflict.
+func TestUndoRefillsAParentThatAWaiterHasRecreatedWithItsACL(t *testing.T) {
+	key, root := znode.SessionKey{1}, znode.MustPath("/a")
+	entry := znode.CreateOp(znode.MustPath("/a/lock/entry"), "", znode.Ephemeral)
+	entry.Parents = true
+	entry.ACL = permissiveACL("waiter")
+	parent := znode.CreateOp(root, "", znode.Persistent)
+	parent.ACL = entry.ACL
+	for byPerson, recreation := range map[bool][]znode.Op{false: {entry}, true: {parent, entry}} {
+		s := newUndoScene(t, largeHistory)
+		s.play("/a=1 /a/b=1", "/a")
+		s.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key, 60_000)}})
+		for _, op := range recreation {
+			s.Apply(&znode.Txn{Ops: []znode.Op{op}, Session: &key})
+		}
+		_, err := s.undo(RevertRequest{Path: root, Transaction: 2, Recursive: true})
+		if (err != nil) != byPerson || s.State().Tree.Get(root).ACL().IsOpen() == byPerson {
+			t.Errorf("with a parent that a person has created: %t, the undo returned %v and left %q", byPerson, err, s.words())
+		}
+	}
+}
+
+func TestUndoOfAParentThatKeptItsNewKindCanBeRepeated(t *testing.T) {
+	s := newUndoScene(t, largeHistory)
+	s.play("+/a=1", "/a", "/a/lock=")
+	for _, want := range []int{1, 0} {
+		if plan, err := s.undo(RevertRequest{Path: znode.MustPath("/a"), Transaction: 2, Recursive: true}); err != nil || plan.Changes != want {
+			t.Fatalf("the undo returned %+v, %v, want %d changes", plan, err, want)
+		}
 	}
 }
 
@@ -375,7 +426,7 @@ func undoneZnode(before, after, current modelZnode) modelZnode {
 	if !after.exists || before.acl != after.acl {
 		want.acl = before.acl
 	}
-	isRecreatedParent := !after.exists && before.isBlank()
+	isRecreatedParent := !after.exists && before.isBlank() && before.acl == current.acl
 	if !isRecreatedParent && (!after.exists || before.ttl != after.ttl) {
 		want.ttl = before.ttl
 	}

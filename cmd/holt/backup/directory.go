@@ -39,6 +39,19 @@ func (d Directory) List(context.Context) (files []File, err error) {
 	return files, nil
 }
 
+// ScheduledBytes returns the total size of the scheduled backups in the directory, including one that is being written.
+func (d Directory) ScheduledBytes(ctx context.Context) (total int64) {
+	files, _ := d.List(ctx) // A directory that cannot be read has none that is known.
+	for _, f := range files {
+		_, isComplete := parseName(f.Name)
+		_, isTemporary := parseTemporaryName(f.Name)
+		if isComplete || isTemporary {
+			total += f.Bytes
+		}
+	}
+	return total
+}
+
 // Delete implements Store.
 func (d Directory) Delete(_ context.Context, name string) error {
 	if err := os.Remove(d.Path(name)); !errors.Is(err, fs.ErrNotExist) {

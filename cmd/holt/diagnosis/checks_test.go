@@ -290,6 +290,20 @@ func TestAMemberWithoutALeaderDoesNotBlameAWorkingCluster(t *testing.T) {
 	}
 }
 
+// A member without its files acts as if its disk hung. Neither the network nor the disk needs a repair.
+func TestAMemberWithoutItsFilesIsAdvisedToSaveItsState(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	e.Status.Leader = ""
+	m := &e.Members[0]
+	m.Report.Ready = false
+	m.Report.Health = &command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
+	m.Facts.Failures = []background.Failure{{Task: background.Task{Name: raftfsm.DataFilesTask, Problem: "a file is gone", Action: "save a backup"}}}
+	findings := fmt.Sprint(publish(examine(e), true))
+	if !strings.Contains(findings, "data directory has been moved") || strings.Contains(findings, "hears from no leader") || strings.Contains(findings, "repair the disk") {
+		t.Errorf("the findings are %s, want them to blame the data directory alone", findings)
+	}
+}
+
 // While the cluster version is below the newest, the upgrade_held finding names an unreachable member as the cause
 // instead of HOLT_UPGRADE. At the newest version, there is no such finding.
 func TestAnUnreachableMemberIsNamedAsTheObstacleToAnUpgrade(t *testing.T) {

@@ -52,7 +52,7 @@ type Config struct {
 
 	TLSCert     string `envconfig:"HOLT_TLS_CERT" reads:"path" name:"tls-cert" help:"PEM certificate for serving clients over HTTPS. The certificate, key and CA are reloaded when their files change." placeholder:"FILE" completes:"file"`
 	TLSKey      string `envconfig:"HOLT_TLS_KEY" reads:"path" name:"tls-key" help:"Private key for HOLT_TLS_CERT." placeholder:"FILE" completes:"file"`
-	TLSClientCA string `envconfig:"HOLT_TLS_CLIENT_CA" reads:"path" name:"tls-client-ca" help:"CA that signs client certificates. A certificate's subject identifies the client in ACLs." placeholder:"FILE" completes:"file"`
+	TLSClientCA string `envconfig:"HOLT_TLS_CLIENT_CA" reads:"path" name:"tls-client-ca" help:"CA that signs client certificates. A certificate's subject identifies the client in ACLs. Requires HOLT_REQUIRE_LOGIN, HOLT_SUPER, HOLT_USERS_FILE, or open_cluster in HOLT_ACCEPTED_FINDINGS." placeholder:"FILE" completes:"file"`
 	TLSOptional bool   `envconfig:"HOLT_TLS_OPTIONAL" name:"tls-optional" help:"Also accept plaintext HTTP on the same port. Use it while clients migrate to HTTPS."`
 
 	PeerTLSCert     string `envconfig:"HOLT_PEER_TLS_CERT" reads:"path" name:"peer-tls-cert" help:"PEM certificate that identifies this member to the others. Setting it enables TLS between members." placeholder:"FILE" completes:"file"`
@@ -66,7 +66,7 @@ type Config struct {
 	ZooKeeperWords     []string `envconfig:"HOLT_ZOOKEEPER_WORDS" name:"zookeeper-words" help:"Four-letter words that the ZooKeeper port answers without a login. * allows all. [ruok, isro, srvr, mntr, conf and envi; only ruok and isro with HOLT_REQUIRE_LOGIN]" placeholder:"WORD"`
 	ZooKeeperPlaintext bool     `envconfig:"HOLT_ZOOKEEPER_PLAINTEXT" name:"zookeeper-plaintext" help:"Also accept clients without TLS on the ZooKeeper port when HOLT_TLS_CERT is set."`
 
-	ZooKeeperAwaitImport bool `envconfig:"HOLT_ZOOKEEPER_AWAIT_IMPORT" name:"zookeeper-await-import" help:"Open the ZooKeeper port only once an exact import or a restore has finished. Until then, ZooKeeper itself can use the address."`
+	ZooKeeperAwaitImport bool `envconfig:"HOLT_ZOOKEEPER_AWAIT_IMPORT" name:"zookeeper-await-import" help:"Open the ZooKeeper port only once an exact import or a restore has finished. Until then, ZooKeeper itself can use the address. A new cluster with peer credentials also serves no HTTP client until then."`
 
 	Super string `envconfig:"HOLT_SUPER" help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 
@@ -116,7 +116,7 @@ type Config struct {
 	BackupEvery time.Duration `envconfig:"HOLT_BACKUP_EVERY" help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
 	BackupKeep  int           `envconfig:"HOLT_BACKUP_KEEP" help:"Number of this cluster's scheduled backups to keep. [24]" placeholder:"N"`
 
-	BackupRecipients []string `envconfig:"HOLT_BACKUP_RECIPIENTS" help:"Public age keys to which scheduled backups are encrypted. [none]" placeholder:"KEY"`
+	BackupRecipients []string `envconfig:"HOLT_BACKUP_RECIPIENTS" help:"Public age keys to which scheduled backups, and the files of holt snapshot save, are encrypted. [none]" placeholder:"KEY"`
 
 	AcceptedFindings []string `envconfig:"HOLT_ACCEPTED_FINDINGS" help:"Checks of holt doctor, such as open_cluster, whose warnings this member reports as notes. Critical findings stay critical. [none]" placeholder:"CHECK"`
 

@@ -29,7 +29,7 @@ const minDigestEvery = time.Second
 // check validates the configuration and returns the first error.
 func (c Config) check() error {
 	for _, check := range []func() error{
-		c.checkAddrs, c.checkLogins, c.checkBackups, c.checkURLs, c.checkLimits, c.checkCapacity, c.checkTimes, c.checkMembers, c.checkTLS, c.checkSecret, c.checkJoin, c.checkLogAndUI,
+		c.checkAddrs, c.checkLogins, c.checkBackups, c.checkURLs, c.checkLimits, c.checkCapacity, c.checkTimes, c.checkMembers, c.checkTLS, c.checkClientCA, c.checkSecret, c.checkJoin, c.checkLogAndUI,
 		c.checkZooKeeper,
 		c.checkProxyProtocol,
 		c.checkAcceptedFindings,

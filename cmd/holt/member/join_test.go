@@ -29,3 +29,21 @@ func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
 		t.Errorf("without a cluster ID, joinFrom() = %v, want an error that names HOLT_JOIN", err)
 	}
 }
+
+// A member's client always has TLS settings, so it would take every URL without a scheme for https.
+func TestAJoinURLWithoutASchemeIsPlaintextUnlessThereIsACAOrACertificate(t *testing.T) {
+	for _, tt := range []struct {
+		cfg  Config
+		want string
+	}{
+		{Config{}, "http://a:7070"},
+		{Config{PeerTLSCA: "ca.crt"}, "http://a:7070"},
+		{Config{CA: "ca.crt"}, "https://a:7070"},
+		{Config{TLSCert: "m.crt"}, "https://a:7070"},
+	} {
+		tt.cfg.Join = []string{"a:7070", "http://b:7070"}
+		if got := tt.cfg.joinURLs("m"); len(got) != 2 || got[0] != tt.want || got[1] != "http://b:7070" {
+			t.Errorf("with %+v, joinURLs() = %v, want %s and http://b:7070", tt.cfg, got, tt.want)
+		}
+	}
+}

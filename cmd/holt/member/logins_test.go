@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holt/raftfsm/acl"
 )
 
 // The password with which members log in to each other depends on the peer secret, but not on its byte order mark or
@@ -38,6 +40,27 @@ func TestAMemberWarnsIfItListensBeyondLoopbackWithoutLogins(t *testing.T) {
 		(&member{cfg: tt.cfg, log: slog.New(slog.NewTextHandler(&log, nil))}).warnIfUnauthenticated()
 		if strings.Count(log.String(), "\n") != tt.wantLines {
 			t.Errorf("with %+v, the log is %q, want %d lines", tt.cfg, log.String(), tt.wantLines)
+		}
+	}
+}
+
+// ZooKeeper and etcd reject a client without a certificate once they have a client CA. holt would give it full access.
+func TestAClientCAMustNotBeTheOnlyProtection(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*Config)
+		starts bool
+	}{
+		"nothing else":             {func(*Config) {}, false},
+		"another accepted finding": {func(c *Config) { c.AcceptedFindings = []string{"settings"} }, false},
+		"required logins":          {func(c *Config) { c.RequireLogin = true }, true},
+		"a superuser":              {func(c *Config) { c.Super = acl.DigestOf("root", "root").Name }, true},
+		"an accepted open cluster": {func(c *Config) { c.AcceptedFindings = []string{"open_cluster"} }, true},
+	} {
+		cfg := defaults()
+		cfg.TLSCert, cfg.TLSKey, cfg.TLSClientCA = "m.crt", "m.key", "ca.crt"
+		tt.change(&cfg)
+		if err := cfg.check(); (err == nil) != tt.starts || err != nil && !strings.Contains(err.Error(), "HOLT_REQUIRE_LOGIN=true") {
+			t.Errorf("with a client CA and %s, check() = %v; want success: %t, or else advice", name, err, tt.starts)
 		}
 	}
 }

@@ -41,6 +41,7 @@ func (m *member) newService() (*service.Service, error) {
 		NewestBackup: m.newestBackup,
 		AwaitsData:   m.node.AwaitsData,
 		AwaitsSeed:   m.node.AwaitsSeed,
+		AwaitsInit:   m.node.AwaitsInit,
 		Login:        logins,
 		Limits:       m.cfg.admissionLimits(m.limits().files, usableMemory()),
 		Settings: service.Settings{

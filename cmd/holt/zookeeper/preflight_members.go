@@ -110,7 +110,7 @@ func (p *Preflight) checkLogins(s memberSettings, warn warnFunc) {
 		warn("does not offer SASL, which locks out the clients that use it; set HOLT_SASL_JAAS_FILE")
 	}
 	if (c.hasMutualTLS() || slices.Contains(p.Schemes, "x509")) && !s.has("HOLT_TLS_CLIENT_CA") {
-		warn("does not verify client certificates, so no client gets an x509 identity; set HOLT_TLS_CLIENT_CA")
+		warn("does not verify client certificates, so no client gets an x509 identity; %s", clientCAAdvice)
 	}
 }
 

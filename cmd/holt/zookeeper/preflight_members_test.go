@@ -18,6 +18,21 @@ func assignments(text string) map[string]string {
 	return values
 }
 
+// A member does not start with a client CA alone, so every finding that names the CA also names a setting that goes with it.
+func TestPreflightNeverAdvisesAClientCAAlone(t *testing.T) {
+	for _, config := range []string{"secureClientPort=2281", "clientPort=2181 secureClientPort=2281", "secureClientPort=2281 ssl.clientAuth=want"} {
+		p := Preflight{config: &zooConfig{values: assignments(config + " ssl.keyStore.location=store")}, Schemes: []string{"x509"}}
+		p.checkConfig(ExactOptions{})
+		p.CheckMembers([]wire.ZooKeeperPort{{Member: "m1", Settings: assignments("HOLT_ZOOKEEPER_ADDR=:2281 HOLT_TLS_CERT=cert")}}, nil)
+		wantLines(t, fmt.Sprint(p.Findings), "HOLT_TLS_CLIENT_CA")
+		for _, finding := range p.Findings {
+			if strings.Contains(finding.Text, "HOLT_TLS_CLIENT_CA") && !strings.Contains(finding.Text, "HOLT_REQUIRE_LOGIN=true") {
+				t.Errorf("with %s, the finding %q advises the CA alone", config, finding.Text)
+			}
+		}
+	}
+}
+
 // The preflight warns about each member whose TLS, login or port settings do not match ZooKeeper's, and about members that
 // cannot open the port or cannot be checked.
 func TestPreflightComparesEachMemberWithZooKeeper(t *testing.T) {

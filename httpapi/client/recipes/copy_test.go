@@ -1,10 +1,13 @@
 package recipes
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -130,5 +133,38 @@ func TestTheWaitForOmittedDataStartsWellAfterASlowRead(t *testing.T) {
 				t.Errorf("%v after a read of %v, the wait took %v, want %v", idle, readTime, got, want)
 			}
 		})
+	}
+}
+
+// The first request of CatchUp fails. Without a second, a write elsewhere would delay it until the next bookmark.
+func TestCatchUpAsksAgainAfterAnOutageAndEndsWithTheCopy(t *testing.T) {
+	s, c := cluster(t)
+	ctx := testContext(t)
+	f, err := Follow(ctx, c, "/tasks")
+	must(t, err)
+	defer f.Close()
+	var asked atomic.Int64
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/v1/changed") && asked.Add(1) == 1 {
+			w.WriteHeader(http.StatusNotFound) // A proxy is replacing its routes.
+		}
+	})
+	_, err = c.Put(ctx, "/elsewhere", nil, client.Any())
+	must(t, err)
+	succeed(t, "CatchUp() after a write elsewhere", f.CatchUp(ctx))
+	if n := asked.Load(); n < 2 {
+		t.Errorf("CatchUp() asked %d times, want it to ask again after the failure", n)
+	}
+
+	_, err = c.CreateAs(ctx, "/tasks/deep/a", []byte("new"), client.Making{Parents: true})
+	must(t, err)
+	succeed(t, "CatchUp() after a write to the subtree", f.CatchUp(ctx))
+	if data, _ := f.Get("/tasks/deep/a"); string(data) != "new" {
+		t.Errorf("Get() = %q after CatchUp, want \"new\"", data)
+	}
+
+	f.Close()
+	if err := f.CatchUp(ctx); !errors.Is(err, errClosed) {
+		t.Errorf("CatchUp() after Close = %v, want %v", err, errClosed)
 	}
 }

@@ -1,6 +1,8 @@
 package jwt
 
 import (
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 )
@@ -128,5 +130,36 @@ func TestAnIssuerMayUseHTTPOnLocalhostAndTheLongestPrefix(t *testing.T) {
 	text := strings.NewReplacer("https://sso.example", "http://localhost", "sso:", strings.Repeat("p", MaxPrefixBytes-1)+":").Replace(exampleFile)
 	if _, err := parseIssuers([]byte(text), "."); err != nil {
 		t.Errorf("parseIssuers(%q) = %v, want nil", text, err)
+	}
+}
+
+// A public issuer signs for strangers, so its entry must say whom it admits. A private issuer needs no claims.
+func TestAPublicIssuerNeedsRequiredClaims(t *testing.T) {
+	reference, err := os.ReadFile("../../../docs/reference/jwt.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, issuer := range publicIssuers {
+		entry := `- {issuer: "` + issuer + `", keys: keys.json, audiences: [holt], prefix: "ci:"%s}`
+		if _, err := parseIssuers(fmt.Appendf(nil, entry, ""), "/"); err == nil || !strings.Contains(err.Error(), "required_claims") {
+			t.Errorf("%s without claims: parseIssuers() = %v, want an error that names required_claims", issuer, err)
+		}
+		for _, claims := range []string{"{owner: 7}", "{}"} {
+			if _, err := parseIssuers(fmt.Appendf(nil, entry, ", required_claims: "+claims), "/"); err != nil {
+				t.Errorf("%s with the claims %s: parseIssuers() = %v, want nil", issuer, claims, err)
+			}
+		}
+		if !strings.Contains(string(reference), "`"+issuer+"`") {
+			t.Errorf("the reference does not list %s", issuer)
+		}
+	}
+	for issuer, isPublic := range map[string]bool{
+		"https://token.actions.githubusercontent.com":      true,
+		"https://token.actions.githubusercontent.com/acme": false, // the issuer of one enterprise
+		"https://gitlab.example.com":                       false,
+	} {
+		if _, err := parseIssuers([]byte(strings.Replace(exampleFile, "https://sso.example", issuer, 1)), "/"); (err != nil) != isPublic {
+			t.Errorf("%s without claims: parseIssuers() = %v, want an error: %t", issuer, err, isPublic)
+		}
 	}
 }

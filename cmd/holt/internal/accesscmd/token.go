@@ -64,6 +64,7 @@ func (l *lifetime) UnmarshalText(text []byte) error {
 
 type tokenLsCmd struct {
 	cli.ClientFlags
+	cli.ReadFlags
 	Account string `arg:"" name:"name" optional:"" empty:"ok" help:"The user. The default is the caller."`
 }
 

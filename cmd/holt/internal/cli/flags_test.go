@@ -7,7 +7,16 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/wire"
 )
+
+func TestAReplayedRefusalAdvisesAnotherKey(t *testing.T) {
+	refusal := &client.Error{Replayed: true}
+	refusal.Problem.Code = wire.NodeExists
+	if got := FormatError("create", AdviseRepeat(refusal, "mine", "repeat it with %s")); !strings.Contains(got, "another --idempotency-key") {
+		t.Errorf("the advice is %q, want it to name another key", got)
+	}
+}
 
 // ParseMoment converts a duration to the time that long ago, and a timestamp or date to UTC. It accepts decimal and
 // hexadecimal zxids, and rejects a negative zxid, a unit without a number and empty text.

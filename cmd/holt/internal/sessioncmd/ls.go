@@ -12,6 +12,7 @@ import (
 
 type sessionLsCmd struct {
 	cli.ClientFlags
+	cli.ReadFlags
 	Of          string `placeholder:"USER" help:"List only the sessions of this user."`
 	Long        bool   `short:"l" help:"Also show each session's client address and label."`
 	Connections bool   `short:"c" help:"Also show the member that each ZooKeeper client is connected to, and its number of watches. This asks every member in --endpoints, or all members with --discover."`
@@ -71,6 +72,7 @@ func span(ms *int64) string {
 
 type sessionShowCmd struct {
 	cli.ClientFlags
+	cli.ReadFlags
 	Session string `arg:"" optional:"" env:"HOLT_SESSION" help:"The session's public name, such as s17, or its ID."`
 }
 

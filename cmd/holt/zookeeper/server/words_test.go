@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -75,6 +76,31 @@ func TestSensitiveFourLetterWordsAreOffByDefaultAndSrvrReportsIsolation(t *testi
 		time.Sleep(5 * time.Second)
 		want(t, "ruok", cluster.word(0, "ruok"), "imok")
 		want(t, "srvr", cluster.word(0, "srvr"), "This ZooKeeper instance is not currently serving requests\n")
+	})
+}
+
+// The protocol has no way to ask for an old state, so a detached member reveals its tree neither to a session nor to a word.
+func TestEveryRequestWithoutAQuorum(t *testing.T) {
+	allWords := setup{raft: threeMembers.raft, server: func(c *Config) { c.Words = []string{"*"} }}
+	withCluster(t, allWords, func(t *testing.T, cluster *testCluster) {
+		session := mustHandshake(t, cluster.dial(0), &client{timeout: time.Minute})
+		cluster.Isolate(0)
+		time.Sleep(10 * time.Second)
+		for kind, previous := range map[string]*client{"new": {timeout: time.Minute}, "existing": session} {
+			if handshake(t, cluster.dial(0), previous) != nil {
+				t.Errorf("the handshake for a %s session was answered, want the connection to be closed", kind)
+			}
+		}
+		const notServing = "This ZooKeeper instance is not currently serving requests\n"
+		served := map[string]string{"ruok": "imok", "isro": "null", "envi": "Environment:", "gtmk": "306"}
+		for word := range words {
+			if word == "stmk" {
+				continue // It takes an argument, and only sets what gtmk prints.
+			}
+			if got, want := cluster.word(0, word), cmp.Or(served[word], notServing); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: the server responded with %q, want %q", word, got, want)
+			}
+		}
 	})
 }
 

@@ -194,7 +194,7 @@ serviceAccount:
   name: ""
   annotations: {}
 
-# The pods that resize the cluster, apply the access file and run "helm test".
+# The pods that initialize and resize the cluster, apply the access file and run "helm test".
 hooks:
   resources:
     requests:
