@@ -23,6 +23,13 @@ function state(m) {
   return h("strong", { class: `state ${problem ? "warning" : "healthy"}` }, problem || "ready")
 }
 
+/** Says why a cluster that awaits data serves no client. It returns "" for any other cluster. @param {Cluster} c */
+function awaitedData(c) {
+  if (!c.awaiting_data) return ""
+  const advice = c.awaiting_init ? "If it is new, run 'holt cluster init' once all members are running." : "Unless other members have the data, it needs a restore, an import or its seed."
+  return `The cluster is awaiting data, and serves no client. ${advice}`
+}
+
 /** Returns what a superuser can do with a member. @param {Cluster} c @param {Member} m */
 export function actionFor(c, m) {
   if (!c.may_administer) return ""
@@ -64,7 +71,7 @@ export function membersCard(app, onChange) {
     patch(table, tableHead(names), h("tbody", null, c.members.map((m) => makeRow(c, m, names))))
     backup.hidden = !c.may_administer
     warning = backupWarning(c)
-    const problem = degradation(c.members, true)
+    const problem = [degradation(c.members, true), awaitedData(c)].filter(Boolean).join(" ")
     summary.className = `verdict ${!c.leader ? "critical" : problem ? "warning" : "healthy"}`
     fill(summary, c.leader ? problem || `All members are healthy. ${faultTolerance(c.members)}`
       : lineageProblem(c.members) || "There is no leader. Writes fail and sessions do not expire. Reads work, but may be stale.")
