@@ -1,7 +1,8 @@
 # A minimal three-member holt cluster, without logins, TLS or backups. The chart in docs/operations/kubernetes.md has those.
-# Set the image below, create the peer secret, and apply this file:
+# Set the image below, create the peer secret, apply this file, and initialize the new cluster:
 #   kubectl create secret generic holt --from-literal=peer="$(head -c 24 /dev/urandom | base64)"
 #   kubectl apply -f docs/kubernetes.yaml
+#   kubectl rollout status statefulset/holt && kubectl exec holt-0 -- /holt cluster init
 apiVersion: v1
 kind: Service
 metadata: {name: holt}

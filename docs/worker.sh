@@ -46,9 +46,9 @@ holt_keep_session >/dev/null 2>&1 &
 while true; do
 	holt_watch_children "$inbox"
 	for task in $(field '.children[]'); do
-		request "/znodes$(escape_path "$inbox/$task")"
+		request "/znodes$(escape_path "$inbox/$task")" || [ "$error" = no_auth ] # A task keeps its ACL.
 		exit_status=0
-		if body_is_intact; then
+		if [ -z "$error" ] && body_is_intact; then
 			command "$@" "$body" || exit_status=$?
 		else
 			exit_status=126 # As in a shell, this means that the command could not be run.

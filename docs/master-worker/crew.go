@@ -1,0 +1,240 @@
+// Crew is a master or a worker, as docs/guides/master-worker.md explains.
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/recipes"
+	"holt/httpapi/wire"
+)
+
+const sessionTimeout = 10 * time.Second
+
+func main() {
+	roles := map[string]func(context.Context, *client.Client, string) error{"master": lead, "worker": work}
+	if len(os.Args) != 3 || roles[os.Args[1]] == nil {
+		log.Fatal("usage: crew master|worker ROOT")
+	}
+	holt, err := client.NewFromEnv(client.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(roles[os.Args[1]](context.Background(), holt, os.Args[2]))
+}
+
+// run does the work of one task, and returns its result.
+func run(name string, task []byte) []byte {
+	fmt.Println("running", name)
+	return bytes.ToUpper(task)
+}
+
+// work runs the assigned tasks until the worker is no longer registered.
+func work(ctx context.Context, holt *client.Client, root string) error {
+	session, err := holt.OpenSession(ctx, sessionTimeout)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = session.Close(ctx) }() // Otherwise, it expires.
+	registration := root + "/workers/" + session.Owner
+	inbox := root + "/assign/" + session.Owner
+	join := []wire.Op{
+		client.CreateOp(registration, nil, client.Making{Mode: client.Ephemeral, Parents: true}),
+		client.CreateOp(inbox, nil, client.Making{Parents: true}),
+	}
+	if _, err := session.Client().Txn(ctx, join); err != nil {
+		return err
+	}
+	assigned, err := recipes.FollowMembers(ctx, holt, inbox)
+	if err != nil {
+		return err
+	}
+	defer assigned.Close()
+	registered, err := recipes.Follow(ctx, holt, registration)
+	if err != nil {
+		return err
+	}
+	defer registered.Close()
+	for {
+		if err := assigned.CatchUp(ctx); err != nil {
+			return err
+		}
+		changed := assigned.Changed()
+		unregistered := registered.Changed()
+		if _, ok := registered.Get(registration); !ok {
+			return errors.New("the worker is no longer registered")
+		}
+		for _, task := range assigned.List() {
+			finish := []wire.Op{
+				client.DeleteOp(inbox+"/"+task.Name, client.Any()),
+				client.PutOp(root+"/status/"+task.Name, run(task.Name, task.Data), client.Making{Parents: true}),
+			}
+			// NoNode means that the task was withdrawn.
+			if _, err := session.Client().Txn(ctx, finish); err != nil && !errors.Is(err, client.NoNode) {
+				return err
+			}
+		}
+		select {
+		case <-changed:
+		case <-unregistered:
+		case <-session.Lost():
+			return session.Err()
+		}
+	}
+}
+
+// master assigns tasks for as long as it holds its term.
+type master struct {
+	holt *client.Client
+	root string
+	term *client.Held
+	turn int
+}
+
+// lead waits as a standby, and then acts as the master until it loses the leadership.
+func lead(ctx context.Context, holt *client.Client, root string) error {
+	host, _ := os.Hostname() // It only informs observers.
+	return recipes.Lead(ctx, holt, root+"/master", client.LockOptions{Data: []byte(host)}, sessionTimeout,
+		func(ctx context.Context, term *client.Held) error {
+			return (&master{holt: holt, root: root, term: term}).serve(ctx)
+		})
+}
+
+func (m *master) serve(ctx context.Context) error {
+	if _, err := m.holt.Create(ctx, m.root+"/assign", nil, client.Persistent); err != nil && !errors.Is(err, client.NodeExists) {
+		return err
+	}
+	workers, err := recipes.Follow(ctx, m.holt, m.root+"/workers")
+	if err != nil {
+		return err
+	}
+	defer workers.Close()
+	tasks, err := recipes.Follow(ctx, m.holt, m.root+"/tasks")
+	if err != nil {
+		return err
+	}
+	defer tasks.Close()
+	for {
+		workersChanged := workers.Changed()
+		tasksChanged := tasks.Changed()
+		alive, err := m.checkWorkers(ctx, workers)
+		if err == nil && len(alive) > 0 {
+			err = m.assign(ctx, tasks, alive)
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case <-workersChanged:
+		case <-tasksChanged:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// checkWorkers returns the live workers, and lets the tasks of the dead ones wait again.
+func (m *master) checkWorkers(ctx context.Context, workers *recipes.Copy) ([]string, error) {
+	inboxes, err := m.children(ctx, m.root+"/assign")
+	if err != nil {
+		return nil, err
+	}
+	// The copy then includes every live worker whose inbox has just been listed.
+	if err := workers.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	alive := workers.Children(m.root + "/workers")
+	for _, worker := range inboxes {
+		if slices.Contains(alive, worker) {
+			continue
+		}
+		if err := m.takeBack(ctx, m.root+"/assign/"+worker); err != nil {
+			return nil, err
+		}
+	}
+	return alive, nil
+}
+
+func (m *master) takeBack(ctx context.Context, inbox string) error {
+	names, err := m.children(ctx, inbox)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := m.skipRefusal(m.move(ctx, inbox+"/"+name, m.root+"/tasks/"+name)); err != nil {
+			return err
+		}
+	}
+	_, err = m.holt.Txn(ctx, []wire.Op{m.term.CheckOp(), client.DeleteOp(inbox, client.Any())})
+	return m.skipRefusal(err)
+}
+
+func (m *master) assign(ctx context.Context, tasks *recipes.Copy, alive []string) error {
+	if err := tasks.CatchUp(ctx); err != nil {
+		return err
+	}
+	for _, name := range tasks.Children(m.root + "/tasks") {
+		m.turn++
+		chosen := alive[m.turn%len(alive)]
+		whileAlive := client.CheckOp(m.root+"/workers/"+chosen, client.Exists())
+		if err := m.skipRefusal(m.move(ctx, m.root+"/tasks/"+name, m.root+"/assign/"+chosen+"/"+name, whileAlive)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var hiddenHash = regexp.MustCompile(`^digest:.*:x:`)
+
+// move moves a task with its ACL atomically, so that it is never lost or in two places.
+func (m *master) move(ctx context.Context, source, target string, checks ...wire.Op) error {
+	task, err := m.holt.Get(ctx, source, client.Local)
+	if err != nil {
+		return err
+	}
+	acl, err := m.holt.ACL(ctx, source, client.Local)
+	if err != nil {
+		return err
+	}
+	var entries []string
+	for _, e := range acl.ACL {
+		entries = append(entries, e.Scheme+":"+e.ID+":"+e.Perms)
+	}
+	// Only an administrator can copy password hashes. An empty ACL would open the task.
+	if visible := slices.DeleteFunc(slices.Clone(entries), hiddenHash.MatchString); len(visible) > 0 {
+		entries = visible
+	}
+	_, err = m.holt.Txn(ctx, append(checks,
+		m.term.CheckOp(),
+		client.DeleteOp(source, client.Tag(task.Tag)),
+		client.CreateOp(target, task.Data, client.Making{ACL: strings.Join(entries, ",")})))
+	return err
+}
+
+// skipRefusal keeps a withdrawn task or a dead worker from stopping the master. An outage does stop it.
+func (m *master) skipRefusal(err error) error {
+	if err == nil || client.IsOutage(err) || m.term.Err() != nil {
+		return err
+	}
+	log.Print("skipping a step: ", err)
+	return nil
+}
+
+func (m *master) children(ctx context.Context, path string) (names []string, err error) {
+	for child, err := range m.holt.AllChildren(ctx, path, client.ChildrenQuery{}) {
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, child.Name)
+	}
+	return names, nil
+}

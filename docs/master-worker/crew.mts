@@ -1,0 +1,123 @@
+// A master or a worker, as docs/guides/master-worker.md explains. Usage: node crew.mjs master|worker ROOT
+
+import { hostname } from "node:os";
+
+import { Client, HoltError, type Lock, NodeExists, NoNode, OutcomeUnknown, type Session, type Transaction, Unavailable } from "holt-client/node";
+
+const holt = Client.fromEnv({ sessionTimeout: 10_000 });
+const [role, root] = process.argv.slice(2);
+
+/** Does the work of one task, and returns its result. */
+async function run(name: string, task: string): Promise<string> {
+  console.log("running", name);
+  return task.toUpperCase();
+}
+
+async function worker(): Promise<void> {
+  const session = await holt.session();
+  const inbox = `${root}/assign/${session.owner}`;
+  const join = session.transaction().create(`${root}/workers/${session.owner}`, "", { ephemeral: true, parents: true });
+  await join.create(inbox, "", { parents: true }).commit();
+  await Promise.race([runTasks(session, inbox), failWhenUnregistered(session)]);
+}
+
+async function failWhenUnregistered(session: Session): Promise<void> {
+  for await (const workers of await holt.members(`${root}/workers`, { signal: session.signal })) {
+    if (!workers.has(session.owner)) throw new Error("the worker is no longer registered");
+  }
+}
+
+async function runTasks(session: Session, inbox: string): Promise<void> {
+  for await (const tasks of await holt.members(inbox, { signal: session.signal })) {
+    for (const [name, task] of tasks) {
+      const result = await run(name, task);
+      const finish = session.transaction().delete(`${inbox}/${name}`).put(`${root}/status/${name}`, result, { parents: true });
+      await finish.commit().catch((error: unknown) => {
+        if (!(error instanceof NoNode)) throw error; // Otherwise, the task was withdrawn.
+      });
+    }
+  }
+}
+
+async function master(): Promise<void> {
+  const term = await holt.elect(`${root}/master`, hostname());
+  const workers = await holt.members(`${root}/workers`, { signal: term.signal });
+  const tasks = await holt.members(`${root}/tasks`, { signal: term.signal });
+  await holt.create(`${root}/assign`).catch((error: unknown) => {
+    if (!(error instanceof NodeExists)) throw error;
+  });
+
+  let turn = 0;
+  for await (const _ of changesOf(workers, tasks)) {
+    const inboxes = await holt.children(`${root}/assign`);
+    const alive = [...(await workers.catchUp()).keys()]; // It includes every live worker whose inbox has just been listed.
+    for (const dead of inboxes.filter((name) => !alive.includes(name))) {
+      const inbox = `${root}/assign/${dead}`;
+      for (const name of await holt.children(inbox)) {
+        await skipRefusal(term, move(term.transaction(), `${inbox}/${name}`, `${root}/tasks/${name}`));
+      }
+      await skipRefusal(term, term.transaction().delete(inbox).commit());
+    }
+    if (alive.length === 0) continue;
+    for (const name of (await tasks.catchUp()).keys()) {
+      const chosen = alive[turn++ % alive.length];
+      const whileAlive = term.transaction().check(`${root}/workers/${chosen}`);
+      await skipRefusal(term, move(whileAlive, `${root}/tasks/${name}`, `${root}/assign/${chosen}/${name}`));
+    }
+  }
+}
+
+/** Yields whenever one of the live values has changed. It fails once their signal has aborted. */
+async function* changesOf(...lives: AsyncIterable<unknown>[]): AsyncGenerator<void> {
+  let changed = true;
+  let failure: unknown;
+  let wake = (): void => {};
+  const follow = async (live: AsyncIterable<unknown>) => {
+    for await (const _ of live) {
+      changed = true;
+      wake();
+    }
+  };
+  Promise.all(lives.map(follow)).catch((error: unknown) => {
+    failure = error;
+    wake();
+  });
+  while (!failure) {
+    if (changed) {
+      changed = false;
+      yield;
+    } else {
+      await new Promise<void>((resolve) => (wake = resolve));
+    }
+  }
+  throw failure;
+}
+
+/** Moves a task with its ACL atomically, so that it is never lost or in two places. */
+async function move(transaction: Transaction, source: string, target: string): Promise<void> {
+  const task = await holt.get(source);
+  const entries = await holt.acl(source);
+  // Only an administrator can copy password hashes. An empty ACL would open the task.
+  const visible = entries.filter((entry) => !/^digest:.*:x:/.test(entry));
+  const acl = visible.length > 0 ? visible : entries;
+  await transaction.delete(source, { ifMatch: task.stat }).create(target, task.data, { acl }).commit();
+}
+
+/** Keeps a withdrawn task or a dead worker from stopping the master. An outage does stop it. */
+async function skipRefusal(term: Lock, step: Promise<unknown>): Promise<void> {
+  try {
+    await step;
+  } catch (error) {
+    if (!(error instanceof HoltError) || error instanceof Unavailable || error instanceof OutcomeUnknown) throw error;
+    term.check();
+    console.warn(`skipping a step: ${error.message}`);
+  }
+}
+
+try {
+  if (role === "master" && root) await master();
+  else if (role === "worker" && root) await worker();
+  else throw new Error("usage: node crew.mjs master|worker ROOT");
+} finally {
+  await holt.close();
+}

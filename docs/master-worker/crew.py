@@ -1,0 +1,108 @@
+"""A master or a worker, as docs/guides/master-worker.md explains. Usage: python crew.py master|worker ROOT"""
+
+import contextlib
+import itertools
+import logging
+import socket
+import sys
+import threading
+from collections.abc import Iterable, Iterator
+
+import holt
+
+
+def run(name: str, task: bytes) -> bytes:
+    """Does the work of one task, and returns its result."""
+    print("running", name, flush=True)
+    return task.upper()
+
+
+def worker(client: holt.Client, root: str) -> None:
+    session = client.session()
+    inbox = f"{root}/assign/{session.owner}"
+    join = session.transaction().create(f"{root}/workers/{session.owner}", ephemeral=True, parents=True)
+    join.create(inbox, parents=True).commit()
+    assigned = client.members(inbox)
+
+    def stop_when_unregistered() -> None:
+        with contextlib.closing(assigned):
+            for workers in client.members(f"{root}/workers"):
+                if session.owner not in workers:
+                    break
+
+    threading.Thread(target=stop_when_unregistered, daemon=True).start()
+    for tasks in assigned:
+        for name, task in tasks.items():
+            result = run(name, task)
+            finish = session.transaction().delete(f"{inbox}/{name}").put(f"{root}/status/{name}", result, parents=True)
+            with contextlib.suppress(holt.NoNode):  # The task was withdrawn.
+                finish.commit()
+    sys.exit("the worker is no longer registered")
+
+
+def master(client: holt.Client, root: str) -> None:
+    term = client.elect(f"{root}/master", socket.gethostname())
+    workers = client.members(f"{root}/workers")
+    tasks = client.members(f"{root}/tasks")
+    with contextlib.suppress(holt.NodeExists):
+        client.create(f"{root}/assign")
+    changed = threading.Event()
+    for live in workers, tasks:
+        threading.Thread(target=signal_changes, args=(live, changed), daemon=True).start()
+
+    turns = itertools.count()
+    while True:
+        while not changed.wait(1):
+            term.check()
+        changed.clear()
+        inboxes = client.children(f"{root}/assign")
+        alive = list(workers.catch_up())  # It includes every live worker whose inbox has just been listed.
+        for dead in set(inboxes) - set(alive):
+            inbox = f"{root}/assign/{dead}"
+            for name in client.children(inbox):
+                with skipping_refusals(term):
+                    move(client, term.transaction(), f"{inbox}/{name}", f"{root}/tasks/{name}")
+            with skipping_refusals(term):
+                term.transaction().delete(inbox).commit()
+        if not alive:
+            continue
+        for name in tasks.catch_up():
+            chosen = alive[next(turns) % len(alive)]
+            while_alive = term.transaction().check(f"{root}/workers/{chosen}")
+            with skipping_refusals(term):
+                move(client, while_alive, f"{root}/tasks/{name}", f"{root}/assign/{chosen}/{name}")
+
+
+def signal_changes(live: Iterable[object], changed: threading.Event) -> None:
+    for _ in live:
+        changed.set()
+
+
+def without_hidden_hashes(acl: list[str]) -> list[str]:
+    """Omits the entries that only an administrator can copy, unless that leaves none, which would open the task."""
+    return [entry for entry in acl if not (entry.startswith("digest:") and entry.split(":")[2] == "x")] or acl
+
+
+def move(client: holt.Client, transaction: holt.Transaction, source: str, target: str) -> None:
+    """Moves a task with its ACL atomically, so that it is never lost or in two places."""
+    task = client.get(source)
+    acl = without_hidden_hashes(client.acl(source))
+    transaction.delete(source, if_match=task.stat).create(target, task.data, acl=acl).commit()
+
+
+@contextlib.contextmanager
+def skipping_refusals(term: holt.Lock) -> Iterator[None]:
+    """Keeps a withdrawn task or a dead worker from stopping the master. An outage does stop it."""
+    term.check()
+    try:
+        yield
+    except (holt.Unavailable, holt.OutcomeUnknown):
+        raise
+    except holt.HoltError as error:
+        logging.warning("skipping a step: %s", error)
+
+
+if __name__ == "__main__":
+    role = {"master": master, "worker": worker}[sys.argv[1]]
+    with holt.Client.from_env(session_timeout=10) as connected:
+        role(connected, sys.argv[2])
