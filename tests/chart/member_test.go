@@ -251,6 +251,8 @@ func TestAMemberRunsWithAllChartValuesSet(t *testing.T) {
 		t.Errorf("holt access export printed the following, want the policy and the quota of the access file:\n%s", got)
 	}
 
+	r.run(r.member.Env, "cluster", "init") // Rendering yields no hook for this.
+
 	password := all.get(t, "Secret/holt-auth").data()["superuser-password"]
 	hosts := []string{"holt.example.com", "192.0.2.7"}
 	for _, name := range []string{"holt", "holt-headless", "holt-0.holt-headless"} {

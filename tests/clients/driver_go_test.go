@@ -28,6 +28,8 @@ type goDriver struct {
 	sessionTimeout time.Duration
 	stopped        atomic.Bool
 	holding        atomic.Pointer[func() bool]
+	joined         atomic.Pointer[client.Session]
+	followed       atomic.Pointer[map[string]*goLiveValue]
 }
 
 func runGoDriver() {
@@ -44,6 +46,8 @@ func runGoDriver() {
 		"session": d.session, "watch": d.watch, "append": d.appendChild, "get": d.get, "write": d.write,
 		"lock": d.lock, "held": d.held, "release": d.release, "contend": d.contend, "stop": d.stop, "submit": d.submit,
 		"live": d.live, "document": d.document, "register": d.register, "elect": d.elect, "leader": d.leader, "members": d.members, "events": d.events,
+		"put": d.put, "remove": d.remove, "join": d.join, "leave": d.leave, "echo": d.echo, "attempt": d.attempt,
+		"follow": d.follow, "peek": d.peek, "fresh": d.fresh, "step": d.step, "first": d.peek, "hurry": d.hurry,
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		name, path, _ := strings.Cut(lines.Text(), " ")
@@ -297,5 +301,131 @@ func (d *goDriver) events(ctx context.Context, path string) error {
 			say("event", m.Zxid, types[e.Type], e.Path, string(e.Data))
 		}
 	}
+	return nil
+}
+
+func sayDone(err error) error {
+	if err == nil {
+		say("done")
+	}
+	return err
+}
+
+func sayIfLate(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		say("late")
+		return nil
+	}
+	return err
+}
+
+func (d *goDriver) put(ctx context.Context, arguments string) error {
+	path, data, _ := strings.Cut(arguments, " ")
+	_, err := d.Put(ctx, path, []byte(data), client.Any())
+	return sayDone(err)
+}
+
+func (d *goDriver) remove(ctx context.Context, path string) error {
+	_, err := d.Delete(ctx, path, client.Any())
+	return sayDone(err)
+}
+
+func (d *goDriver) join(ctx context.Context, path string) error {
+	s, err := d.OpenSession(ctx, d.sessionTimeout)
+	if err != nil {
+		return err
+	}
+	d.joined.Store(s)
+	_, err = s.Client().Create(ctx, path, nil, client.Ephemeral)
+	return sayDone(err)
+}
+
+func (d *goDriver) leave(ctx context.Context, _ string) error {
+	return sayDone(d.joined.Load().Close(ctx))
+}
+
+func (d *goDriver) echo(ctx context.Context, path string) error {
+	_, err := recipes.FollowValue(ctx, d.Client, path, func(data []byte) (*client.Written, error) {
+		return d.Put(ctx, path+"-echo", data, client.Any())
+	})
+	return sayDone(err)
+}
+
+func (d *goDriver) attempt(ctx context.Context, path string) error {
+	s, err := d.OpenSession(ctx, d.sessionTimeout)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	_, err = s.Lock(ctx, path, client.LockOptions{})
+	return sayIfLate(err)
+}
+
+// goLiveValue is a group, a value or a document of the command "follow".
+type goLiveValue struct {
+	catchUp func(context.Context) error
+	changed func() <-chan struct{}
+	text    func() string
+	stepped atomic.Pointer[string] // the text at the last step; nil before the first
+}
+
+func (d *goDriver) follow(ctx context.Context, path string) error {
+	group, err1 := recipes.FollowMembers(ctx, d.Client, path+"/group")
+	value, err2 := recipes.FollowValue(ctx, d.Client, path+"/value", func(data []byte) (string, error) { return string(data), nil })
+	document, err3 := recipes.LiveDocument(ctx, d.Client, path+"/document", func(keys struct{ A string }) (string, error) { return keys.A, nil })
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return err
+	}
+	listGroup := func() string {
+		var words []string
+		for _, m := range group.List() {
+			words = append(words, m.Name+"="+string(m.Data))
+		}
+		return strings.Join(words, " ")
+	}
+	d.followed.Store(&map[string]*goLiveValue{
+		"group":    {catchUp: group.CatchUp, changed: group.Changed, text: listGroup},
+		"value":    {catchUp: value.CatchUp, changed: value.Changed, text: value.Get},
+		"document": {catchUp: document.CatchUp, changed: document.Changed, text: document.Get},
+	})
+	return sayDone(nil)
+}
+
+func (d *goDriver) liveValue(kind string) *goLiveValue { return (*d.followed.Load())[kind] }
+
+func (d *goDriver) peek(_ context.Context, kind string) error {
+	say("shown", d.liveValue(kind).text())
+	return nil
+}
+
+func (d *goDriver) fresh(ctx context.Context, kind string) error {
+	if err := d.liveValue(kind).catchUp(ctx); err != nil {
+		return err
+	}
+	return d.peek(ctx, kind)
+}
+
+func (d *goDriver) hurry(ctx context.Context, kind string) error {
+	ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	return sayIfLate(d.fresh(ctx, kind))
+}
+
+func (d *goDriver) step(ctx context.Context, kind string) error {
+	live := d.liveValue(kind)
+	for {
+		changed := live.changed()
+		if last := live.stepped.Load(); last == nil || *last != live.text() {
+			break
+		}
+		<-changed
+	}
+	if err := live.catchUp(ctx); err != nil {
+		return err
+	}
+	text := live.text()
+	live.stepped.Store(&text)
+	say("shown", text)
 	return nil
 }

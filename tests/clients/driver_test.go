@@ -46,6 +46,18 @@ import (
 //	members PATH   follows a group. Prints "members NAME=DATA ..." whenever it changes.
 //	events PATH    watches a subtree. Prints "subscribed", and then "event ZXID TYPE PATH DATA" or "event ZXID reset".
 //	               TYPE is created, changed or deleted, and DATA is "?" if the event has none.
+//	put PATH DATA  creates a znode or replaces its data. Prints "done", as the next five commands do.
+//	remove PATH    deletes a znode.
+//	join PATH      creates an ephemeral znode in a new session.
+//	leave          closes that session.
+//	echo PATH      follows a value, whose parser writes each version to PATH-echo.
+//	follow PATH    follows PATH/group as members, PATH/value as a value, and the key a of PATH/document.
+//	peek KIND      prints "shown" and the current group, value or document of follow. A group has the form of members.
+//	fresh KIND     is like peek, after catching up.
+//	step KIND      is like peek, for the next step of one iteration. Go waits for a change and catches up.
+//	first KIND     is like step for a new iteration. Go only peeks.
+//	hurry KIND     is like fresh with a time limit of 100 ms. Prints "late" if it expires.
+//	attempt PATH   waits 3 s for a lock that stays busy. Prints "late".
 //	take PATH      waits for an item of a queue. Prints "took". Only the command line needs this command.
 //	handle PATH    prints "handled DATA" from a handler of holt watch. Only the command line needs this command.
 //	stop           ends write and contend.
@@ -145,6 +157,14 @@ func (d *driver) send(words ...string) {
 	d.t.Helper()
 	_, err := fmt.Fprintln(d.stdin, strings.Join(words, " "))
 	requireSuccess(d.t, fmt.Sprintf("sending %q to %s", words, d.name), err)
+}
+
+// ask sends a command, waits for another line that begins with the given word, and returns the rest of that line.
+func (d *driver) ask(first string, words ...string) string {
+	d.t.Helper()
+	n := len(d.printed(first))
+	d.send(words...)
+	return strings.Join(d.await(first, n+1), " ")
 }
 
 func (d *driver) signal(s syscall.Signal) {

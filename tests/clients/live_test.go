@@ -315,7 +315,8 @@ func (g *groupHistory) requireShownBy(d *driver) {
 
 // Transactions replace and update the members of a group, while each client's connection is cut at random. The events that
 // a client has missed then lack their data, because the history has no ephemerals. HOLT_TEST_SEED selects the changes and the
-// outages, although the timing still varies. Another group changes steadily, and is followed over a slow link.
+// outages, although the timing still varies. Another group changes steadily, and is followed over a slow link. Finally, each
+// client changes a group of its own, whose list must show those writes after catching up.
 func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -354,6 +355,7 @@ func TestMemberListsShowOnlyGroupsThatExisted(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed, " on a slow link"), func(t *testing.T) {
 			forLanguages(t, omitLayers(languages), func(t *testing.T, language string) { followOverASlowLink(t, m, language, seed) })
 		})
+		t.Run(fmt.Sprint("seed ", seed, " with own writes"), func(t *testing.T) { catchUpDespiteFaults(t, seed) })
 	}
 }
 

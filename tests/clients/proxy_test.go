@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"holt/tests/harness"
 )
@@ -85,7 +86,7 @@ func respondAfter(w http.ResponseWriter, r *http.Request, next http.Handler, del
 	w.Write(response.Body.Bytes())
 }
 
-func newProxy(t *testing.T, m *harness.Member) *proxy {
+func newProxy(t testing.TB, m *harness.Member) *proxy {
 	t.Helper()
 	target, err := url.Parse(m.URL)
 	check(t, err)
@@ -199,3 +200,48 @@ func (b *cutBody) Read(p []byte) (int, error) {
 	b.left -= n
 	return n, err
 }
+
+// streamDelay is how long a streamGate delays each part of a stream.
+const streamDelay = 30 * time.Millisecond
+
+// A streamGate delays the streams of watches, and can hold them back without breaking them. It also counts the other requests.
+type streamGate struct {
+	requests atomic.Int64
+	// refusal, if set, responds to GET /v1/changed in place of the member.
+	refusal atomic.Pointer[http.HandlerFunc]
+	held    atomic.Bool
+}
+
+// serve is the gate's script.
+func (g *streamGate) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	if r.URL.Path == "/v1/watch" {
+		next.ServeHTTP(&gatedStream{w, g, r.Context()}, r)
+		return
+	}
+	if strings.HasPrefix(r.URL.Path, "/v1/") { // A client also checks the health of a member whose stream is silent.
+		g.requests.Add(1)
+	}
+	if refuse := g.refusal.Load(); refuse != nil && strings.HasPrefix(r.URL.Path, "/v1/changed") {
+		next = *refuse
+	}
+	next.ServeHTTP(w, r)
+}
+
+type gatedStream struct {
+	http.ResponseWriter
+	gate *streamGate
+	ctx  context.Context
+}
+
+func (s *gatedStream) Write(p []byte) (int, error) {
+	time.Sleep(streamDelay)
+	for s.gate.held.Load() {
+		if err := s.ctx.Err(); err != nil {
+			return 0, err
+		}
+		time.Sleep(streamDelay)
+	}
+	return s.ResponseWriter.Write(p)
+}
+
+func (s *gatedStream) Unwrap() http.ResponseWriter { return s.ResponseWriter }

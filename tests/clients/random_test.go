@@ -178,7 +178,9 @@ func (r *trial) startObserver(d *driver) {
 			return
 		}
 		await(req, elected)
-		req.URL.RawQuery += "&consistency=linearizable"
+		query := req.URL.Query()
+		query.Set("consistency", "linearizable")
+		req.URL.RawQuery = query.Encode()
 		respondAfter(w, req, next, func() {
 			step.Store(read)
 			await(req, removed)

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,7 @@ type drill struct {
 	render    *zktest.Program
 	drivers   []*driver
 	lastToken int64 // the highest fencing token that the lost cluster gave to a driver
+	emptyZxid int   // zxid of the rebuilt cluster before its restore
 }
 
 // startDrill starts a cluster of the given program and its clients, and saves a backup before they take their locks.
@@ -104,8 +106,8 @@ func (d *drill) restore() {
 	for _, client := range d.drivers {
 		client.awaitValue("strict", "stale")
 	}
-	if status := d.holt("cluster", "--json"); !strings.Contains(status, `"zxid":0`) {
-		d.t.Errorf("before the restore, holt cluster printed %s, want zxid 0 because no client may write to the rebuilt cluster", status)
+	if status := d.holt("cluster", "--json"); !strings.Contains(status, fmt.Sprintf(`"zxid":%d,`, d.emptyZxid)) {
+		d.t.Errorf("before the restore, holt cluster printed %s, want zxid %d because no client may write to the rebuilt cluster", status, d.emptyZxid)
 	}
 	d.holt("snapshot", "restore", "backup", "--with-access")
 	d.holt("set", "/mode", "changed")
@@ -139,7 +141,7 @@ func TestClientsOutlastARebuild(t *testing.T) {
 	d.holt("get", "/mode") // The variable can stay set.
 }
 
-// A member of this or the previous release is wiped and restarted without HOLT_AWAIT_DATA. A running holt render logs
+// A member of this or the previous release is wiped and restarted, and is initialized by mistake. A running holt render logs
 // the advice to restore the backup or restart the client. Running clients do not use the empty tree, and continue once
 // the backup is restored.
 func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
@@ -152,6 +154,10 @@ func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := startDrill(t, server, 1)
 			d.rebuild()
+			if server == bin {
+				d.Init()
+				d.emptyZxid = 1
+			}
 			d.render.Await("holt render suggests a remedy", func() bool { return d.render.Log.Has("restore its backup", "restart the client") })
 			d.restore()
 		})
@@ -166,6 +172,7 @@ func TestWatchesDoNotResumeInAWipedCluster(t *testing.T) {
 	t.Parallel()
 	d := startDrill(t, bin, 1)
 	d.rebuild()
+	d.Init()
 	c := harness.NewClient(t, d.Members[0].URL)
 	put(t, c, "/mode", "seeded")
 	for range 100 {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,10 +19,13 @@ const SettleTime = 3 * time.Minute
 // Cluster is a group of members that are configured as each other's peers.
 type Cluster struct {
 	Members []*Member
-	t       testing.TB
+
+	t           testing.TB
+	initSettled atomic.Bool // the cluster has been initialized, or the test does that itself
 }
 
-// NewCluster returns a cluster of n unstarted members, named a, b, c and so on. They share a peer secret.
+// NewCluster returns a cluster of n unstarted members, named a, b, c and so on. They share a peer secret, so the
+// cluster needs Init, which Member.Ready calls at the first start.
 func (b *Binary) NewCluster(t testing.TB, n int, extraEnv Env) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -29,6 +33,7 @@ func (b *Binary) NewCluster(t testing.TB, n int, extraEnv Env) *Cluster {
 	for i := range n {
 		m := b.NewMember(t, string(rune('a'+i)))
 		list = append(list, fmt.Sprintf("%s=%s=%s", m.Name, m.RaftAddr, m.URL))
+		m.cluster = c
 		c.Members = append(c.Members, m)
 	}
 	for _, m := range c.Members {
@@ -74,7 +79,7 @@ func (c *Cluster) Leader() *Member {
 	var leader *Member
 	Eventually(c.t, SettleTime, "the cluster has a leader", func() bool {
 		for _, m := range c.Members {
-			if m.Process != nil && !m.Ended() && m.Metric("holt_raft_is_leader") == 1 {
+			if m.running() && m.Metric("holt_raft_is_leader") == 1 {
 				leader = m
 			}
 		}

@@ -51,8 +51,9 @@ type Member struct {
 	Log      *Log
 	*Process // most recently started process
 
-	t   testing.TB
-	bin *Binary
+	t       testing.TB
+	bin     *Binary
+	cluster *Cluster // cluster that the member was created with, or nil
 }
 
 // takeHost allocates an address in 127.0.0.0/8. Each member has its own address, so that no other process takes its
@@ -124,14 +125,15 @@ func (m *Member) Start() *Member {
 // StartAs starts the member by running the given command with the given process attributes.
 func (m *Member) StartAs(attr *syscall.SysProcAttr, name string, args ...string) *Member {
 	m.t.Helper()
-	if m.Process != nil && !m.Ended() {
+	if m.running() {
 		m.t.Fatalf("member %s is already running", m.Name)
 	}
 	m.Process = m.bin.run(m.t, m.Log, filepath.Dir(m.Dir), m.Env.list(), attr, name, args...)
 	return m
 }
 
-// Ready waits until the member is serving requests and knows a leader.
+// Ready waits until the member is serving requests and knows a leader. The first time that it finds all founders of the
+// member's cluster running, it also initializes that cluster, unless it awaits other data or Cluster.SkipInit was called.
 func (m *Member) Ready() *Member {
 	m.t.Helper()
 	Eventually(m.t, ReadyTime, "member "+m.Name+" is ready", func() bool {
@@ -140,6 +142,9 @@ func (m *Member) Ready() *Member {
 		}
 		return m.Status("/readyz") == http.StatusOK
 	})
+	if m.cluster != nil {
+		m.cluster.initAtFirstStart()
+	}
 	return m
 }
 

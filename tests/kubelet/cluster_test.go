@@ -92,7 +92,7 @@ func (c *cluster) run(name string, args ...string) {
 	}
 }
 
-// install is helm install --wait.
+// install is the first sync of a tool that only renders the chart, and the manual's step after it.
 func (c *cluster) install(values ...string) {
 	c.t.Helper()
 	c.t.Log("helm install", values)
@@ -104,6 +104,7 @@ func (c *cluster) install(values ...string) {
 	}
 	c.apply(r)
 	c.mustRunHooks(r, "post-install")
+	c.initialize()
 }
 
 // upgrade is helm upgrade --wait.

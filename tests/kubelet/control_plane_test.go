@@ -16,6 +16,8 @@ import (
 const (
 	corePath        = "/api/v1/namespaces/" + namespace + "/"
 	statefulSetPath = "/apis/apps/v1/namespaces/" + namespace + "/statefulsets/"
+	// earlyInitJob is the chart's only Job that is not a hook. Its pod remains until the first upgrade.
+	earlyInitJob = "holt-early-init"
 	// syncPause is the pause between two comparisons of the node with the API server.
 	syncPause = 500 * time.Millisecond
 )
@@ -74,9 +76,13 @@ func (c *controlPlane) sync() {
 		delete(c.running, uid)
 	}
 	for _, o := range pods {
-		if p := c.running[o.Metadata.UID]; p != nil {
+		switch p := c.running[o.Metadata.UID]; {
+		case p != nil && len(p.template.Spec.Containers) > 1 && p.hasExited() && p.cmd.ProcessState.Success():
+			p.template.Spec.Containers = p.template.Spec.Containers[1:] // An init container has finished.
+			c.running[o.Metadata.UID] = c.startPod(p.name, p.template, nil)
+		case p != nil:
 			c.report(o.Metadata.UID, p)
-		} else if o.Metadata.Name != c.unschedulable && o.Spec.Containers[0].Image != c.slowImage {
+		case o.Metadata.Name != c.unschedulable && o.Spec.Containers[0].Image != c.slowImage:
 			c.start(o)
 		}
 	}
@@ -88,8 +94,11 @@ func (c *controlPlane) start(o *object) {
 		if hook := &template.Spec.Containers[0]; c.unschedulable != "" && slices.Contains(hook.Args, "resize") {
 			hook.Args = append(hook.Args, "--wait=20s") // Waiting longer would not bring the pod back.
 		}
-		c.lastHook = c.startPod(name, template, nil)
-		c.running[o.Metadata.UID] = c.lastHook
+		template.Spec.Containers = slices.Concat(template.Spec.InitContainers, template.Spec.Containers)
+		c.running[o.Metadata.UID] = c.startPod(name, template, nil)
+		if o.Metadata.Labels["job-name"] != earlyInitJob {
+			c.lastHook = c.running[o.Metadata.UID]
+		}
 		return
 	}
 	set := c.applied.pods()[name]
@@ -109,10 +118,10 @@ func (c *controlPlane) start(o *object) {
 func (c *controlPlane) report(uid string, p *pod) {
 	phase, ready := "Running", "False"
 	switch finished := p.set == nil && p.hasExited(); {
-	case finished && p.cmd.ProcessState.Success():
-		phase = "Succeeded"
-	case finished:
+	case finished && !p.cmd.ProcessState.Success():
 		phase = "Failed"
+	case finished && len(p.template.Spec.Containers) == 1:
+		phase = "Succeeded"
 	case p.isReady():
 		ready = "True"
 	}

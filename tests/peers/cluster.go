@@ -81,6 +81,12 @@ func (b *benchmark) startCluster(s *server, size int, how setup, l *launcher) (*
 			return nil, err
 		}
 	}
+	if s.initialize != nil {
+		if err := s.initialize(s.program(b.options), c.members[0]); err != nil {
+			c.stop()
+			return nil, err
+		}
+	}
 	return c, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -20,12 +21,15 @@ type server struct {
 	version func(*options) string
 	// configure sets the command line and environment of member i, whose addresses and directory already exist.
 	configure func(o *options, members []*member, i int) error
+	// initialize, which may be nil, lets the new cluster of a member that has been started serve clients.
+	initialize func(program string, m *member) error
 }
 
 var holtServer = &server{
-	name:    "holt",
-	program: func(o *options) string { return o.holt },
-	version: func(o *options) string { return holtVersion(o.holt, o.holtRevision) },
+	initialize: initHolt,
+	name:       "holt",
+	program:    func(o *options) string { return o.holt },
+	version:    func(o *options) string { return holtVersion(o.holt, o.holtRevision) },
 	configure: func(o *options, members []*member, i int) error {
 		configureHolt(o.holt, members, i)
 		members[i].env = append(members[i].env, o.holtEnv...)
@@ -35,7 +39,7 @@ var holtServer = &server{
 
 // noHistoryServer keeps no previous versions, like ZooKeeper.
 var noHistoryServer = &server{
-	name: "holt-no-history", program: holtServer.program, version: holtServer.version,
+	name: "holt-no-history", program: holtServer.program, version: holtServer.version, initialize: initHolt,
 	configure: func(o *options, members []*member, i int) error {
 		err := holtServer.configure(o, members, i)
 		members[i].env = append(members[i].env, "HOLT_HISTORY_BYTES=0")
@@ -44,9 +48,10 @@ var noHistoryServer = &server{
 }
 
 var baselineServer = &server{
-	name:    "baseline",
-	program: func(o *options) string { return o.baseline },
-	version: func(o *options) string { return holtVersion(o.baseline, o.baselineRevision) },
+	initialize: initHolt,
+	name:       "baseline",
+	program:    func(o *options) string { return o.baseline },
+	version:    func(o *options) string { return holtVersion(o.baseline, o.baselineRevision) },
 	configure: func(o *options, members []*member, i int) error {
 		configureHolt(o.baseline, members, i)
 		return nil
@@ -73,6 +78,22 @@ func configureHolt(program string, members []*member, i int) {
 	if m.security != nil {
 		m.env = append(m.env, m.security.holtEnv(m)...)
 	}
+}
+
+// initHolt runs 'holt cluster init', unless the program is of a release without that subcommand.
+func initHolt(program string, m *member) error {
+	const usageStatus = 2
+	cmd := exec.Command(program, "cluster", "init", "--timeout=2m")
+	cmd.Env = []string{"HOLT_ENDPOINTS=" + m.scheme() + "://" + m.clientAddr}
+	if s := m.security; s != nil {
+		user, password, _ := strings.Cut(s.superuser, ":")
+		cmd.Env = append(cmd.Env, "HOLT_CA="+s.caFile, "HOLT_USER="+user, "HOLT_PASSWORD_FILE=/dev/stdin")
+		cmd.Stdin = strings.NewReader(password)
+	}
+	if out, err := cmd.CombinedOutput(); err != nil && cmd.ProcessState.ExitCode() != usageStatus {
+		return fmt.Errorf("holt cluster init: %w: %s", err, out)
+	}
+	return nil
 }
 
 var jvmOptions = []string{"-Xms512m", "-Xmx2g"}

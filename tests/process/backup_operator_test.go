@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -106,7 +107,7 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 
 // The steps in docs/runbooks/large-backup.md leave a new cluster awaiting data if the backup is missing, or if the access file is
 // missing or has no rules. With both files, they restore the data and its policy, even if the regular export of the rules
-// has run on the new cluster. Without their first and last command, they need no access file.
+// has run on the new cluster. Without the commands for the rules, they need no access file.
 func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
@@ -119,7 +120,7 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	}
 	o.env["HOLT_ENDPOINTS"] = newMember("lost").Start().Ready().URL
 	saveRules := manualText(t, "runbooks/large-backup.md", "Save the rules regularly with `(.*?)`")
-	o.must("holt set /app kept && holt policy set /app group:pay:cdrwa && holt snapshot save backup && " + saveRules)
+	o.must("holt set /app kept && holt snapshot save plain && holt policy set /app group:pay:cdrwa && holt snapshot save backup && " + saveRules)
 
 	awaitsData := func() bool {
 		_, report := o.run("holt cluster --json")
@@ -160,8 +161,10 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	}
 
 	rebuild("without-rules")
-	commands := strings.Split(steps, "&&")
-	o.must("rm access.yaml tree.ndjson && " + strings.Join(commands[1:len(commands)-1], "&&"))
+	commands := slices.DeleteFunc(strings.Split(steps, "&&"), func(command string) bool {
+		return strings.Contains(command, "access.yaml") || strings.Contains(command, "holt policy set")
+	})
+	o.must("rm access.yaml tree.ndjson && mv plain FILE && " + strings.Join(commands, "&&"))
 	if got := o.must("holt get /app"); !strings.HasPrefix(got, "kept") {
 		t.Errorf("after the steps for a cluster without rules, /app = %q, want kept", got)
 	}

@@ -101,7 +101,7 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 	for _, m := range c.Members {
 		for line := range strings.Lines(m.Log.String()) {
 			if _, zxid, ok := strings.Cut(line, " zxid="); ok && strings.Contains(line, "wrote a backup") {
-				if zxid, _, _ = strings.Cut(zxid, " "); uploads[zxid] && zxid != "0" {
+				if zxid, _, _ = strings.Cut(zxid, " "); uploads[zxid] && zxid != "1" {
 					t.Errorf("the state at zxid %s was uploaded twice", zxid)
 				}
 				uploads[zxid] = true
@@ -130,7 +130,7 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 			}
 		}
 		before := o.list(location)
-		c.Start()
+		c.Start().Init()
 		o.must(provision)
 		for range 4 { // The new cluster takes more backups than it keeps.
 			o.must("holt set /heartbeat x")

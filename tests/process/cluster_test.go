@@ -170,8 +170,8 @@ func TestTheFirstWriteAfterALeaderKillSucceeds(t *testing.T) {
 	}
 }
 
-// After two of three members are killed, the third is live but not ready. It serves local reads, and fails writes and
-// linearizable reads until a second member returns.
+// After two of three members are killed, the third is live but not ready. It serves consistency=local, and fails writes and
+// other reads until a second member returns.
 func TestAMemberWithoutAQuorumServesOnlyLocalReads(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_WRITE_WAIT": "2s"}).Start()
@@ -188,7 +188,11 @@ func TestAMemberWithoutAQuorumServesOnlyLocalReads(t *testing.T) {
 	if status := survivor.Status("/livez"); status != http.StatusOK {
 		t.Errorf("/livez returned %d, want 200 because a restart would not help", status)
 	}
-	if status, _, body := survivor.Get("/v1/znodes/there"); status != http.StatusOK || body != "before" {
+	harness.Eventually(t, endTime, "the member refuses a plain read", func() bool {
+		status, _, body := survivor.Get("/v1/znodes/there")
+		return status == http.StatusServiceUnavailable && problemCode(body) == "behind"
+	})
+	if status, _, body := survivor.Get("/v1/znodes/there?consistency=local"); status != http.StatusOK || body != "before" {
 		t.Errorf("a local read returned %d %q, want 200 with the old data", status, body)
 	}
 	status, header, body := survivor.Get("/v1/znodes/there?consistency=linearizable")

@@ -77,6 +77,7 @@ for i in 1 2 3; do
 	until curl -s "127.0.0.1:700$i/metrics" | grep -q '^holt_peers_connected 2'; do sleep 0.2; done
 done
 export HOLT_ENDPOINTS=http://127.0.0.1:7001,http://127.0.0.1:7002,http://127.0.0.1:7003
+holt cluster init --timeout 2m
 until holt set /before x; do sleep 0.2; done
 : >hosts
 sleep 6 # Go caches the file for five seconds.

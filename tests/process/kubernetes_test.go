@@ -69,6 +69,7 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 		}
 		m.Start()
 	}
+	harness.Together(t, members...).Init()
 	for _, m := range members {
 		m.Ready()
 		for _, path := range []string{pod.ReadinessProbe.HTTPGet.Path, pod.LivenessProbe.HTTPGet.Path, "/v1/znodes/"} {

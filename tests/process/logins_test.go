@@ -1,7 +1,6 @@
 package process
 
 import (
-	"encoding/base64"
 	"errors"
 	"os"
 	"path/filepath"
@@ -63,8 +62,7 @@ func TestAServerJoinsWithOnlyItsCertificate(t *testing.T) {
 	if err := os.WriteFile(users, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	super := "root:" + base64.StdEncoding.EncodeToString(make([]byte, 32))
-	c := bin.NewGrowing(t, 2, harness.Env{"HOLT_USERS_FILE": users, "HOLT_REQUIRE_LOGIN": "true", "HOLT_SUPER": super})
+	c := bin.NewGrowing(t, 2, harness.Env{"HOLT_USERS_FILE": users, "HOLT_REQUIRE_LOGIN": "true", "HOLT_SUPER": rootDigest})
 	for _, m := range c.Members {
 		delete(m.Env, "HOLT_PEER_SECRET")
 		m.Env["HOLT_PEER_TLS_CERT"], m.Env["HOLT_PEER_TLS_KEY"] = filepath.Join(dir, m.Name+".crt"), filepath.Join(dir, m.Name+".key")

@@ -77,6 +77,7 @@ var routePermissions = []permissionRow{
 	{givenQueue, "crdw", "POST /v1/claims$P?ttl=1m" + then + "PUT /v1/claims$ITEM?fencing_token=$TOKEN", 0},
 
 	{givenLeaf, "r", "GET /v1/watch$P?since=$CREATED&once=true" + then + "GET /v1/watch?path=$P&recursive=true&since=$CREATED&once=true", variesByCaller},
+	{givenLeaf, "r", "GET /v1/changed$P?since=$CREATED" + then + "GET /v1/changed$P?since=$CREATED&document=true", variesByCaller},
 	{givenLeaf, "rw", "POST /v1/sessions/$SESSION/watches\n\n" + `{"path":"$P","mode":"persistent"}` + then +
 		"GET /v1/sessions/$SESSION/watches" + then + "GET /v1/watches?path=$P" + then + "PUT /v1/znodes$P" + then +
 		"GET /v1/sessions/$SESSION/events?once=true&since=$CREATED" + then + "DELETE /v1/sessions/$SESSION/watches?path=$P&mode=persistent", variesByCaller},
@@ -92,7 +93,7 @@ var routePermissions = []permissionRow{
 	{givenNothing, "backup", "GET /v1/snapshot", variesByCaller},
 	{givenNothing, "root", "PUT /v1/users/user-$N\n\n{}" + then + "GET /v1/users" + then + "DELETE /v1/users/user-$N", variesByCaller},
 	{givenLeaf, "root", "PUT /v1/quotas$P\n\n" + `{"count":10}` + then + "DELETE /v1/quotas$P", 0},
-	{givenNothing, "root", "DELETE /v1/sessions?name=absent" + then + "POST /v1/cluster/upgrade", variesByCaller},
+	{givenNothing, "root", "DELETE /v1/sessions?name=absent" + then + "POST /v1/cluster/upgrade" + then + "POST /v1/cluster/init", variesByCaller},
 	{givenNothing, "root", "POST /v1/cluster/members\n\n" + `{"id":"$NAME","raft_addr":"$RAFT","url":"$URL"}`, variesByCaller},
 	{givenNothing, "root", "DELETE /v1/cluster/members/absent" + then + "POST /v1/cluster/leader\n\n" + `{"id":"absent"}` + then +
 		"PUT /v1/snapshot\n\nno backup", isRejected | variesByCaller},
@@ -171,7 +172,7 @@ var subcommandPermissions = []permissionRow{
 	{givenNothing, "root", `holt access export >access.yaml; holt access apply access.yaml`, variesByCaller},
 	{givenLeaf, "root", `holt quota set $P --count 10; holt quota rm $P`, 0},
 	{givenNothing, "root", `holt session kill $(holt session show $(holt session open) --json | grep -o 's[0-9]\{7,\}' | head -1)`, variesByCaller},
-	{givenNothing, "root", `holt cluster add $NAME $RAFT $URL; holt cluster promote $NAME; holt cluster upgrade`, variesByCaller},
+	{givenNothing, "root", `holt cluster add $NAME $RAFT $URL; holt cluster promote $NAME; holt cluster upgrade; holt cluster init`, variesByCaller},
 	{givenNothing, "root", `holt cluster remove absent || holt cluster demote absent || holt cluster transfer absent`, isRejected},
 	{givenNothing, "root", `holt snapshot save backup >/dev/null 2>&1; holt snapshot restore backup`, isRejected | variesByCaller},
 	{givenNothing, "root", `holt bench --work read --clients 1 --keys 1 --duration 50ms --warmup 10ms`, variesByCaller},

@@ -13,7 +13,7 @@ import (
 )
 
 // The commands and files of docs/operations/production.md start a cluster; only addresses, directories and the scrape interval are
-// replaced. Prometheus detects an outage. With HOLT_AWAIT_DATA, two members that lose their disks refuse writes, and
+// replaced. Prometheus detects an outage. Two members that lose their disks refuse writes, and
 // holt doctor advises running holt recover on the third.
 func TestTheProductionPage(t *testing.T) {
 	tier.Integration(t)
@@ -67,7 +67,6 @@ func TestTheProductionPage(t *testing.T) {
 	survivor := c.Members[0]
 	for _, m := range c.Members {
 		m.Kill()
-		m.Env["HOLT_AWAIT_DATA"] = "true"
 	}
 	survivor.Start()
 	query := startPrometheusWith(t, config)

@@ -609,6 +609,18 @@ func TestShellRequestComparesWholeZxids(t *testing.T) {
 	})
 }
 
+func TestShellFunctionsUseTLSForAnEndpointWithoutASchemeIfThereIsACA(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `set -e
+			H= HOLT_ENDPOINTS=a:7070,http://b:7070
+			[ "$(holt_list_members)" = 'http://a:7070/v1 http://b:7070/v1 ' ]
+			HOLT_CA=ca.crt
+			[ "$(holt_list_members)" = 'https://a:7070/v1 http://b:7070/v1 ' ]`)
+	})
+}
+
 // The script replaces date, so that each response about a claim seems to take 40 s of the claim's 60 s.
 func TestShellTakeStartsNoCommandWithoutEnoughOfItsClaim(t *testing.T) {
 	tier.Integration(t)

@@ -109,6 +109,7 @@ func startRunbooks(t *testing.T, seed uint64) *runbooks {
 		m.Start()
 	}
 	r.awaitStatus("lineage")
+	r.must("holt cluster init --timeout 2m")
 	r.must("holt user add app --no-password && holt token create app --name first >app.token && holt set /steps ''")
 	r.must("holt user add ops --no-password --group superusers && holt token create ops >ops.token")
 	r.startApplication(urls)
@@ -253,7 +254,7 @@ func (r *runbooks) rebuild() {
 	r.must("holt snapshot save last.age --recipient " + r.members[0].Env["HOLT_BACKUP_RECIPIENTS"])
 	r.lose(r.members...)
 	for _, m := range r.shuffled() {
-		maps.Copy(m.Env, harness.Env{"HOLT_JOIN": "", "HOLT_REPLACE": "", "HOLT_CLUSTER": r.clusterList(), "HOLT_AWAIT_DATA": "true"})
+		maps.Copy(m.Env, harness.Env{"HOLT_JOIN": "", "HOLT_REPLACE": "", "HOLT_CLUSTER": r.clusterList()})
 		m.Start()
 	}
 	r.awaitStatus("awaiting data", "lineage")

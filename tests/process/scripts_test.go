@@ -176,6 +176,24 @@ func TestScriptsRunIfReadLeavesVariablesUnset(t *testing.T) {
 	}
 }
 
+// A master without the admin permission cannot read the password hashes of a task's ACL, and keeps the other entries.
+func TestTheMasterScriptAssignsATaskWithAHiddenHash(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
+	for _, path := range []string{"/crew/tasks", "/crew/workers/w", "/crew/assign/w"} {
+		r.put(path, "")
+	}
+	r.start("master.sh", "/crew")
+	digest := strings.Repeat("A", 27) + "%3D"
+	r.send("PUT", "/znodes/crew/tasks/t?acl=world:anyone:r,digest:ann:"+digest+":cdrwa", "job")
+	r.awaitChildren("/crew/assign/w", 1)
+	const want = `"acl":[{"scheme":"world","id":"anyone","perms":"r"}]`
+	if got := r.send("GET", "/acl/crew/assign/w/t", ""); !strings.Contains(got, want) {
+		t.Errorf("the assigned task has %s, want %s", got, want)
+	}
+}
+
 // nameServers is a Python program with a silent name server at 127.0.0.2, a healthy one at 127.0.0.3, and one at 127.0.0.4
 // that takes 2.2 s. They resolve every name to 127.0.0.1, whereas the one at 127.0.0.5 knows no name.
 // The program continues in the background once it is listening.
@@ -466,6 +484,7 @@ func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 			}
 		}
 		r.cluster.Start()
+		r.cluster.Init()
 	}
 	advance := func(zxids int) {
 		for range zxids {
@@ -875,4 +894,25 @@ func testScriptValues(t *testing.T, tools scriptTools) {
 	if got := r.read("config"); got != last {
 		t.Errorf("the config file contains %q after the deletion, want %q", got, last)
 	}
+}
+
+// The master moves a task with its ACL. A worker that this ACL excludes records that it could not run the task, and takes the next.
+func TestAWorkerSurvivesATaskThatItMayNotRead(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
+	r.put("/crew/tasks/a-read-only", "")
+	r.send(http.MethodPut, "/acl/crew/tasks/a-read-only", `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`)
+	r.start("worker.sh", "/crew", "sh", "-c", "until [ -e continue ]; do sleep 0.2; done")
+	inbox := "/crew/assign/" + r.awaitChildren("/crew/assign", 1)[0].Name
+	r.send(http.MethodPut, "/znodes"+inbox+"/0-hidden?acl=user:other:r", "")
+	r.start("master.sh", "/crew")
+	r.awaitChildren("/crew/tasks", 0)
+	if got := r.send(http.MethodGet, "/acl"+inbox+"/a-read-only", ""); !strings.Contains(got, `"perms":"r"`) {
+		t.Errorf("the assigned task has the ACL %s, want its read-only one", got)
+	}
+	r.write("continue", "")
+	r.awaitChildren("/crew/status", 2)
+	r.wantData("/crew/status/0-hidden", "126")
+	r.wantData("/crew/status/a-read-only", "0")
 }

@@ -95,16 +95,11 @@ func awaitDoctor(t *testing.T, m *harness.Member, text string) {
 // settings. They either catch up or log why they do not bootstrap again. No member serves an empty tree or exits.
 func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 	t.Parallel()
-	awaiting := func(t *testing.T) *harness.Cluster {
-		c := founded(1, 2, nil)(t)
-		c.Members[0].Env["HOLT_AWAIT_DATA"] = "true"
-		return c
-	}
 	recovered := func(t *testing.T) *harness.Cluster {
 		c := founded(1, 2, nil)(t)
 		killAll(c.Members)
 		survivor := c.Members[1]
-		recoverDataDir(t, survivor, "HOLT_AWAIT_DATA")
+		recoverDataDir(t, survivor)
 		delete(survivor.Env, "HOLT_JOIN")
 		survivor.Start().Ready()
 		for _, m := range membersNamed(c, "ac") {
@@ -127,7 +122,7 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 		{"a sole founder of two voters", founded(1, 1, nil), "a", "", "founds no new one", true},
 		{"all founders", founded(3, 2, nil), "abc", "", "founds no new one", true},
 		{"a recovered member", recovered, "b", "", "founds no new one", true},
-		{"a founder that awaits data", awaiting, "a", "bc", "msg=ready", true},
+		{"a sole founder while the others are down", founded(1, 2, nil), "a", "bc", "msg=ready", true},
 		{"one of three founders", founded(3, 0, nil), "a", "", "msg=ready", true},
 		{"two of three founders", founded(3, 0, nil), "ab", "", "too many data directories are new", true},
 	} {
@@ -162,7 +157,8 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 	}
 }
 
-// Wiped founders bootstrap a second cluster while the other members are down. When those return, the second cluster
+// Wiped founders bootstrap a second cluster while the other members are down, and a sole founder is even initialized.
+// When the others return, the second cluster
 // stops serving, and holt doctor reports it on every member. holt get with all endpoints returns the original data, and
 // holt status suggests HOLT_REPLACE. In the long tier, the wiped members then rejoin that way, and holt doctor stops
 // reporting the problem.
@@ -188,6 +184,9 @@ func TestASecondClusterGivesWayAndIsNamed(t *testing.T) {
 			killAll(away)
 			restartEmpty(empty)
 			empty[0].Ready()
+			if len(empty) == 1 { // Two of three founders would refuse it.
+				c.Init()
+			}
 			startAll(away)
 			for _, m := range empty {
 				harness.Eventually(t, harness.SettleTime, m.Name+" refuses reads as a second cluster and is not ready", func() bool {
@@ -243,6 +242,7 @@ func TestADeliberateRebuildServesBesideOldMembers(t *testing.T) {
 		{"a wipe", founded(1, 2, nil), func(_ *testing.T, c *harness.Cluster) {
 			killAll(c.Members)
 			restartEmpty(membersNamed(c, "a"))
+			c.Init()
 		}, "b", true},
 		{"a recovery", founded(3, 0, nil), func(t *testing.T, c *harness.Cluster) {
 			killAll(c.Members)
@@ -255,7 +255,6 @@ func TestADeliberateRebuildServesBesideOldMembers(t *testing.T) {
 				t.Fatalf("holt snapshot save exited with %d: %s", code, out)
 			}
 			killAll(c.Members)
-			first.Env["HOLT_AWAIT_DATA"] = "true"
 			restartEmpty(membersNamed(c, "a"))
 			if code, out := holt(t, "snapshot", "restore", file, "--endpoints", first.Ready().URL); code != 0 {
 				t.Fatalf("holt snapshot restore exited with %d: %s", code, out)

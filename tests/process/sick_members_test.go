@@ -149,8 +149,11 @@ func (w *lockWaiters) awaitCause(fault time.Time, cause string) {
 	if got := zktest.Word(zktest.Addr(w.victim), "isro"); got == "rw" {
 		w.t.Errorf("isro = %q on the unhealthy member, want a response that it is not serving", got)
 	}
-	if got := w.victim.Status("/v1/znodes/go"); got != http.StatusOK {
-		w.t.Errorf("a local read got status %d, want 200", got)
+	if got := w.victim.Status("/v1/znodes/go"); got != http.StatusServiceUnavailable {
+		w.t.Errorf("a plain read got status %d, want 503", got)
+	}
+	if got := w.victim.Status("/v1/znodes/go?consistency=local"); got != http.StatusOK {
+		w.t.Errorf("a read with consistency=local got status %d, want 200", got)
 	}
 }
 
@@ -232,7 +235,7 @@ func TestALeaderThatCannotBeDialedHandsOver(t *testing.T) {
 	w.release(begun)
 }
 
-// An isolated follower fails /readyz with no_quorum and disconnects ZooKeeper clients, but keeps serving local reads,
+// An isolated follower fails /readyz with no_quorum and disconnects ZooKeeper clients, but keeps serving consistency=local,
 // an HTTP stream and a long poll. Its lock waiters get their locks through another member. It accepts ZooKeeper clients
 // again after the partition heals.
 func TestAMemberWithoutAQuorumClosesZooKeeperConnectionsAndKeepsStreams(t *testing.T) {

@@ -185,16 +185,10 @@ func TestAnEmptyVariableIsUnset(t *testing.T) {
 // reads with 503. The failed authentication is logged, but neither secret is.
 func TestAMemberWithTheWrongPeerSecretCannotJoin(t *testing.T) {
 	t.Parallel()
-	c := bin.NewCluster(t, 3, nil)
-	outsider := c.Members[2]
+	c := bin.NewCluster(t, 3, nil).Start()
+	inside, outsider := c.Members[:2], c.Members[2]
 	outsider.Env["HOLT_PEER_SECRET"] = "not what the others have"
-	for _, m := range c.Members {
-		m.Start()
-	}
-	inside := c.Members[:2]
-	for _, m := range inside {
-		m.Ready()
-	}
+	restartEmpty(c.Members[2:])
 	if _, err := inside[0].Client().Put(t.Context(), "/secret", []byte("of two"), client.Any()); err != nil {
 		t.Fatalf("a write to the two members that share the secret failed: %v, want it to succeed", err)
 	}

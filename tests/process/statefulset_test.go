@@ -106,6 +106,7 @@ func TestEmptyPodsDoNotBootstrapWhileThePodWithTheDataIsDown(t *testing.T) {
 	p := newPods(t, "holt=1")
 	p.start(0)
 	p.members[0].Ready()
+	p.holt("cluster init", 0, "")
 	p.holt("set /kept yes", 0, "")
 	p.holt("cluster resize holt=3", 0, "added holt-1\nadded holt-2\n")
 	p.members[0].Kill()
@@ -144,6 +145,7 @@ func TestRemovedPodsStayOutsideUntilTheHookAddsThemBack(t *testing.T) {
 	for _, m := range p.members[:3] {
 		m.Ready()
 	}
+	p.holt("cluster init --timeout=2m", 0, "")
 	p.holt("cluster resize holt=1", 0, "removed holt-2\nremoved holt-1\n")
 
 	// The replicas file still says 3. One pod restarts with its volume and one without, and so does the first pod.

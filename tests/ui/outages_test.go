@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"syscall"
 	"testing"
@@ -84,6 +85,23 @@ func TestAQuorumIsLost(t *testing.T) {
 	p.Click("button", "Delete")
 	d := p.Within("dialog", "Delete a znode")
 	d.See("The cluster has no leader, so writes are unavailable.")
+}
+
+// The page is loaded from a member that already refuses plain reads. It shows that member's last tree, and says that it may be old.
+func TestThePageStartsWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	at := c.Members[0]
+	put(t, at, "/app/one", "before")
+	for _, m := range c.Members[1:] {
+		m.Kill()
+	}
+	harness.Eventually(t, Patience, "the member refuses a plain read", func() bool {
+		return at.Status("/v1/znodes/app") == http.StatusServiceUnavailable
+	})
+	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
+	p.Find("treeitem", "one")
+	p.See("before", "No leader: read-only", "this may be out of date")
 }
 
 // A large directory is emptied, deleted and recreated while it is expanded and scrolled. The tree then shows only its

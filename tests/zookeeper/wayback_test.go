@@ -255,10 +255,10 @@ func TestExportReplacesTheTreeOfAServerWithOldFiles(t *testing.T) {
 	}
 }
 
-func TestAnExportToZooKeeperWarnsIfTheClusterRequiresALogin(t *testing.T) {
+func TestAForcedExportToZooKeeperWarnsIfTheClusterRequiresALogin(t *testing.T) {
 	t.Parallel()
 	_, cli := startWithSuperuser(t, 1, harness.Env{"HOLT_REQUIRE_LOGIN": "true"})
-	requireText(t, cli.run(0, "export", "--to-zookeeper", t.TempDir()), "WARNING: this cluster requires a login")
+	requireText(t, cli.run(0, "export", "--to-zookeeper", t.TempDir(), "--force"), "WARNING: this cluster requires a login")
 }
 
 // holt diff compares a cluster or a backup with a live ZooKeeper at a zk:// address. It reports added and removed

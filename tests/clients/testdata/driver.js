@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Client, OutcomeUnknown, Unavailable } from "holt-client";
+import { Client, LockTimeout, OutcomeUnknown, Unavailable, WaitTimeout } from "holt-client";
 
 const PAUSE = 50;
 
@@ -14,6 +14,13 @@ const say = (...words) => console.log(words.join(" "));
 const now = () => Date.now() * 1000;
 let stopped = false;
 let latestLock;
+let latestSession;
+const followed = {};
+const iterations = {};
+
+function sayShown(value) {
+  say("shown", ...(value instanceof Map ? [...value].map((entry) => entry.join("=")) : [value]));
+}
 
 async function show(live) {
   for (let printed; ; await sleep(PAUSE)) {
@@ -149,14 +156,82 @@ const commands = {
     for await (const event of events) say("event", event.zxid, event.type, event.path, event.text ?? "?");
   },
 
+  async put(path, data) {
+    await client.put(path, data);
+    say("done");
+  },
+
+  async remove(path) {
+    await client.delete(path);
+    say("done");
+  },
+
+  async join(path) {
+    latestSession = await client.session();
+    await latestSession.create(path, "", { ephemeral: true });
+    say("done");
+  },
+
+  async leave() {
+    await latestSession.close();
+    say("done");
+  },
+
+  async echo(path) {
+    await client.live(path, (text) => client.put(`${path}-echo`, text));
+    say("done");
+  },
+
+  async follow(path) {
+    followed.group = await client.members(`${path}/group`);
+    followed.value = await client.live(`${path}/value`, String);
+    followed.document = await client.liveDocument(`${path}/document`, ({ a }) => a);
+    for (const [kind, live] of Object.entries(followed)) iterations[kind] = live[Symbol.asyncIterator]();
+    say("done");
+  },
+
+  async peek(kind) {
+    sayShown(followed[kind].value);
+  },
+
+  async fresh(kind) {
+    sayShown(await followed[kind].catchUp());
+  },
+
+  async step(kind) {
+    sayShown((await iterations[kind].next()).value);
+  },
+
+  async first(kind) {
+    sayShown((await followed[kind][Symbol.asyncIterator]().next()).value);
+  },
+
+  async hurry(kind) {
+    try {
+      sayShown(await followed[kind].catchUp({ timeout: 100 }));
+    } catch (error) {
+      if (!(error instanceof WaitTimeout)) throw error;
+      say("late");
+    }
+  },
+
+  async attempt(path) {
+    try {
+      await client.lock(path, { timeout: 3000 });
+    } catch (error) {
+      if (!(error instanceof LockTimeout)) throw error;
+      say("late");
+    }
+  },
+
   async stop() {
     stopped = true;
   },
 };
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const [name, path] = line.split(" ");
-  commands[name](path).catch((error) => {
+  const [name, ...words] = line.split(" ");
+  commands[name](...words).catch((error) => {
     console.error(error);
     say("failed", name, error.code);
   });

@@ -16,6 +16,9 @@ logging.basicConfig(level=logging.DEBUG, format="%(asctime)s %(message)s")
 client = holt.Client(sys.argv[1], timeout=int(sys.argv[2]) / 1000, session_timeout=int(sys.argv[3]) / 1000)
 stopped = threading.Event()
 locks = []
+sessions = []
+followed = {}
+iterations = {}
 
 
 def say(*words):
@@ -163,6 +166,75 @@ def events(path):
         say("subscribed")
         for event in changes:
             say("event", event.zxid, event.type, event.path, "?" if event.data is None else event.data.decode())
+
+
+def put(path, data):
+    client.put(path, data)
+    say("done")
+
+
+def remove(path):
+    client.delete(path)
+    say("done")
+
+
+def join(path):
+    sessions.append(client.session())
+    sessions[-1].create(path, ephemeral=True)
+    say("done")
+
+
+def leave():
+    sessions.pop().close()
+    say("done")
+
+
+def echo(path):
+    client.live(path, lambda data: client.put(path + "-echo", data))
+    say("done")
+
+
+def follow(path):
+    followed["group"] = client.members(path + "/group")
+    followed["value"] = client.live(path + "/value", bytes.decode)
+    followed["document"] = client.live_document(path + "/document", lambda document: document["a"])
+    iterations.update({kind: iter(value) for kind, value in followed.items()})
+    say("done")
+
+
+def say_shown(value):
+    words = [f"{name}={data.decode()}" for name, data in value.items()] if isinstance(value, dict) else [value]
+    say("shown", *words)
+
+
+def peek(kind):
+    say_shown(followed[kind].value)
+
+
+def fresh(kind):
+    say_shown(followed[kind].catch_up())
+
+
+def step(kind):
+    say_shown(next(iterations[kind]))
+
+
+def first(kind):
+    say_shown(next(iter(followed[kind])))
+
+
+def hurry(kind):
+    try:
+        say_shown(followed[kind].catch_up(timeout=0.1))
+    except holt.WaitTimeout:
+        say("late")
+
+
+def attempt(path):
+    try:
+        client.lock(path, timeout=3)
+    except holt.LockTimeout:
+        say("late")
 
 
 def stop():

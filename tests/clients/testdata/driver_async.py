@@ -16,6 +16,9 @@ logging.basicConfig(level=logging.DEBUG, format="%(asctime)s %(message)s")
 client = holt.AsyncClient(sys.argv[1], timeout=int(sys.argv[2]) / 1000, session_timeout=int(sys.argv[3]) / 1000)
 stopped = asyncio.Event()
 locks = []
+sessions = []
+followed = {}
+iterations = {}
 
 
 def say(*words):
@@ -179,6 +182,76 @@ async def events(path):
         say("subscribed")
         async for event in changes:
             say("event", event.zxid, event.type, event.path, "?" if event.data is None else event.data.decode())
+
+
+async def put(path, data):
+    await client.put(path, data)
+    say("done")
+
+
+async def remove(path):
+    await client.delete(path)
+    say("done")
+
+
+async def join(path):
+    sessions.append(await client.session())
+    await sessions[-1].create(path, ephemeral=True)
+    say("done")
+
+
+async def leave():
+    await sessions.pop().close()
+    say("done")
+
+
+async def echo(path):
+    loop = asyncio.get_running_loop()
+    await client.live(path, lambda data: asyncio.run_coroutine_threadsafe(client.put(path + "-echo", data), loop))
+    say("done")
+
+
+async def follow(path):
+    followed["group"] = await client.members(path + "/group")
+    followed["value"] = await client.live(path + "/value", bytes.decode)
+    followed["document"] = await client.live_document(path + "/document", lambda document: document["a"])
+    iterations.update({kind: aiter(value) for kind, value in followed.items()})
+    say("done")
+
+
+def say_shown(value):
+    words = [f"{name}={data.decode()}" for name, data in value.items()] if isinstance(value, dict) else [value]
+    say("shown", *words)
+
+
+async def peek(kind):
+    say_shown(followed[kind].value)
+
+
+async def fresh(kind):
+    say_shown(await followed[kind].catch_up())
+
+
+async def step(kind):
+    say_shown(await anext(iterations[kind]))
+
+
+async def first(kind):
+    say_shown(await anext(aiter(followed[kind])))
+
+
+async def hurry(kind):
+    try:
+        say_shown(await followed[kind].catch_up(timeout=0.1))
+    except holt.WaitTimeout:
+        say("late")
+
+
+async def attempt(path):
+    try:
+        await client.lock(path, timeout=3)
+    except holt.LockTimeout:
+        say("late")
 
 
 async def stop():
