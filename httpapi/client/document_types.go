@@ -175,8 +175,7 @@ func convertText(text string, t reflect.Type) (any, error) {
 	}
 	switch {
 	case t.Kind() == reflect.Bool:
-		words := map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
-		return strconv.ParseBool(cmp.Or(words[strings.ToLower(trimmed)], trimmed))
+		return parseSwitch(trimmed)
 	case zero.CanInt():
 		return strconv.ParseInt(trimmed, 10, 64)
 	case zero.CanUint():
@@ -187,6 +186,17 @@ func convertText(text string, t reflect.Type) (any, error) {
 		return parseJSON([]byte(text)), nil
 	}
 	return text, nil
+}
+
+// parseSwitch is like strconv.ParseBool, but accepts every word that a member reads as a boolean.
+func parseSwitch(text string) (bool, error) {
+	switch strings.ToLower(strings.Trim(text, " \t\r\n\"'")) {
+	case "true", "t", "yes", "y", "on", "enabled", "enable", "1":
+		return true, nil
+	case "false", "f", "no", "n", "off", "disabled", "disable", "0":
+		return false, nil
+	}
+	return strconv.ParseBool(text)
 }
 
 // maxNumberBytes limits the text that toDecimal examines.

@@ -223,7 +223,7 @@ const maxExplainedBytes = 128 << 10
 // explainSyntax gives an error of the library the line of the mistake, and its likely cause.
 func explainSyntax(text string, err error) error {
 	if strings.Contains(err.Error(), "unknown anchor") { // The library quotes the name, which may be a password.
-		err = errors.New("unknown anchor; quote a value that starts with *")
+		err = errors.New("unknown anchor; quote a value that starts with *, or define the anchor earlier in the same file")
 	}
 	if len(text) > maxExplainedBytes {
 		return err
