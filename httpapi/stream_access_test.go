@@ -189,7 +189,7 @@ func TestAStreamEndsOnceItsPathIsUnreadable(t *testing.T) {
 }
 
 // A stream gets one reset when a watched znode becomes readable. It neither loses nor repeats the events around it.
-func TestOnlyGainedAccessResetsAStream(t *testing.T) {
+func TestGainingAccessResetsAStream(t *testing.T) {
 	runStreamScenarios(t, true, []streamScenario{
 		{"between two events", subtreeOfA + "&since=MARK",
 			"policy /a/x ann; mark; put /a/y; policy /a/x anyone; put /a/z; connect",
@@ -224,6 +224,40 @@ func TestOnlyGainedAccessResetsAStream(t *testing.T) {
 			"policy /a/x ann; policy /a/y ann; connect; put /a/x; " + strings.Repeat("put /a/y; ", 64) + "policy /a/x anyone; heartbeat",
 			"open; reset access; open"},
 	})
+}
+
+// A stream gets a reset when a descendant becomes unreadable, even if the znode is gone by the time that the stream looks.
+func TestLosingADescendantResetsAStream(t *testing.T) {
+	const resumed, reset = subtreeOfA + "&since=MARK", "open; reset access; open"
+	scenarios := []streamScenario{
+		{"ACL", subtreeOfA, "connect; acl /a/x ann; put /a/x; put /a/z", reset + "; Created /a/z"},
+		{"policy", subtreeOfA, "connect; policy /a/x ann; heartbeat", reset},
+		{"policy that opens again", subtreeOfA, "connect; policy /a/x ann; heartbeat; policy /a/x anyone; heartbeat", reset + "; reset access; open"},
+		{"ACL and deletion at once", resumed, "mark; acl /a/x ann; delete /a/x; connect", reset},
+		{"ACL and end of the session at once", resumed, "ephemeral /a/e; mark; acl /a/e ann; expire; connect", reset},
+		{"deletion and a protected successor at once", resumed, "mark; delete /a/x; put /a/x?acl=world:anyone:a; connect", reset},
+		{"ACLs of a child and its parent at once", resumed, "put /a/x/y; mark; acl /a/x/y ann; acl /a/x ann; connect", reset},
+		{"ACL of an old ephemeral", resumed, "ephemeral /a/e; " + strings.Repeat("put /b; ", 600) + "mark; acl /a/e ann; expire; connect", reset},
+		{"ephemerals that return", resumed,
+			"ephemeral /a/e; ephemeral /a/f; acl /a/e ann; acl /a/f ann; mark; connect; acl /a/e anyone; acl /a/f anyone",
+			reset + "; reset access; open"},
+		{"initial state", subtreeOfA + "&initial", "connect; acl /a/x ann", "state /a; state /a/x; open; reset access; state /a; open"},
+
+		{"plain watch", "/v1/watch/a", "connect; acl /a/x ann", "open"},
+		{"hidden ephemeral", subtreeOfA, "ephemeral /a/e; acl /a/e ann; connect; acl /a/e bob; expire", "open"},
+		{"ephemeral that stays readable", subtreeOfA, "ephemeral /a/e; connect; acl /a/e anyone", "open"},
+		{"child of a hidden znode", subtreeOfA, "put /a/x/y; acl /a/x ann; connect; acl /a/x/y ann", "open"},
+		{"ACL under a policy", subtreeOfA, "policy /a/x ann; connect; acl /a/x ann; heartbeat", "open"},
+		{"successor of a hidden znode", resumed, "acl /a/x ann; mark; delete /a/x; put /a/x?acl=world:anyone:a; connect", "open"},
+	}
+	runStreamScenarios(t, false, scenarios)
+	runStreamScenarios(t, true, append(scenarios, []streamScenario{
+		{"ACL and an open successor at once", resumed, "mark; acl /a/x ann; delete /a/x; put /a/x; connect", reset + "; Created /a/x"},
+		{"policy and deletion at once", resumed, "mark; policy /a/x ann; delete /a/x; connect", reset},
+		{"policy and ACL at once", resumed, "mark; policy /a/x ann; acl /a/x ann; connect", reset},
+		{"policy of a hidden znode", subtreeOfA, "acl /a/x ann; connect; policy /a/x ann; heartbeat", "open"},
+		{"child of a hidden znode that is gone", resumed, "put /a/x/y; acl /a/x ann; mark; acl /a/x/y ann; delete /a/x; connect", "open"},
+	}...))
 }
 
 // A reset lists only changes that follow the stream's position, that the stream selects, and that the caller may see.
