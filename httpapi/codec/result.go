@@ -35,7 +35,8 @@ func AppendOpResult(b []byte, op *znode.Op, r *znode.OpResult) []byte {
 		b = append(b, ']')
 	}
 	b = append(b, `,"stat":`...)
-	if r.Found() && op.Kind != znode.Delete {
+	// A raise needs no read permission and may change nothing, so its result must not describe the znode.
+	if r.Found() && op.Kind != znode.Delete && op.Kind != znode.Raise {
 		stat := r.Stat()
 		b = AppendStat(b, &stat)
 	} else {
