@@ -29,8 +29,8 @@ func (s *Service) WriteInParent(ctx context.Context, c *Caller, key string, op z
 	})
 }
 
-// WriteImport is like WriteRetrying, for one batch of an import to target. It does not let the ops that check or create a
-// parent, or that raise a counter which is high enough already, deny the batch. A znode whose parent was not checked and is
+// WriteImport is like WriteRetrying, for one batch of an import to target. It does not let the ops that prepare a parent, or
+// that raise a counter which is high enough already, deny the batch. A znode whose parent was not checked and is
 // missing has the result znode.LoadedNot.
 func (s *Service) WriteImport(ctx context.Context, c *Caller, key string, target znode.Path, batch []znode.Op, limit time.Duration, stop <-chan struct{}) (*znode.Result, error) {
 	res, err := s.writeAdapted(ctx, c, key, batch, patientRetries(key, limit, stop), func(v View) []znode.Op {
@@ -78,6 +78,8 @@ func (v View) needlesslyDenies(op *znode.Op, target znode.Path) bool {
 	switch {
 	case op.Kind == znode.Check:
 		return !v.PolicyAllows(op.Path, acl.Read)
+	case op.Kind == znode.Raise && !target.Covers(op.Path): // The target may exist already, or have a policy of its own.
+		return v.Require(op.Path, acl.Create) != nil
 	case op.Kind == znode.Raise:
 		n := v.state.Tree.Get(op.Path)
 		return n != nil && n.Created() >= op.Created && !v.Can(n, acl.Create)
