@@ -383,6 +383,55 @@ func TestLockHolderWithoutReadPermissionLearnsThatItsSessionWasKilled(t *testing
 	})
 }
 
+// The probes of a holder that may not read its entry write nothing, and leave the lock held until the entry is deleted.
+func TestLockHolderWithoutReadPermissionLearnsThatItsEntryWasDeleted(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		initialPerms  string
+		deletionAfter time.Duration
+	}{
+		{"soon", "cd", 2 * time.Second},
+		{"between two denied reads", "cd", 57 * time.Second},
+		{"after the permission was revoked", "crd", 40 * time.Second},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cluster := newMemCluster(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
+				root := cluster.connect(t, client.Config{Endpoints: []string{"a"}, User: "root", Password: "root"})
+				grant := func(perms string) {
+					if _, err := root.SetPolicy(t.Context(), "/a", []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: perms}}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				grant(tt.initialPerms)
+				s, err := cluster.connect(t, client.Config{Endpoints: []string{"a"}}).OpenSession(t.Context(), 10*time.Minute)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer s.Leave()
+				held, err := s.Lock(t.Context(), "/a", client.LockOptions{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(tt.deletionAfter / 10)
+				grant("cd")
+				before := root.Zxid()
+				time.Sleep(tt.deletionAfter * 9 / 10)
+				if _, err := root.Stat(t.Context(), held.Path, client.Linearizable); err != nil || held.Err() != nil || root.Zxid() != before {
+					t.Fatalf("before the deletion, Stat() = %v and Err() = %v at zxid %d; want nil and nil at %d", err, held.Err(), root.Zxid(), before)
+				}
+				if _, err := root.Delete(t.Context(), held.Path, client.Any()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(6 * time.Second)
+				if err := held.Err(); !errors.Is(err, client.NoNode) {
+					t.Errorf("Err() = %v six seconds after the deletion, want %v", err, client.NoNode)
+				}
+			})
+		})
+	}
+}
+
 // A transaction with CheckOp is applied only while its lock is held, even if a later entry has the same path.
 func TestCheckOpFencesATransaction(t *testing.T) {
 	_, c := serve(t)

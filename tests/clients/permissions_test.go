@@ -32,9 +32,21 @@ func (g grantor) grant(path, perms string) {
 	check(g.t, err)
 }
 
-// In each client, a lock holder without the read permission warns once, and a deleted registration is recreated without
-// that permission. Both repeat a denied read at most once a minute. After a single denial or a rejected login, a holder
-// does not warn, and still notices that its lock has been deleted.
+// deleteHolder deletes the only entry of a lock, as an operator would.
+func (g grantor) deleteHolder(lock string) {
+	g.t.Helper()
+	queue, err := g.Children(g.t.Context(), lock, client.ChildrenQuery{})
+	check(g.t, err)
+	if len(queue.Children) != 1 {
+		g.t.Fatalf("the lock %s has %d entries, want 1", lock, len(queue.Children))
+	}
+	_, err = g.Delete(g.t.Context(), lock+"/"+queue.Children[0].Name, client.Any())
+	check(g.t, err)
+}
+
+// In each client, a lock holder without the read permission warns once, and notices that its entry is deleted. A deleted
+// registration is recreated without that permission. Both repeat a denied read at most once a minute. After a single denial or a
+// rejected login, a holder does not warn, and still notices that its lock has been deleted.
 func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -138,6 +150,8 @@ func holderWithoutReadWarns(d *driver, root grantor, path string) {
 	if n := strings.Count(d.log.String(), unreadableHold); n != 1 {
 		d.t.Errorf("the client warned %d times, want once", n)
 	}
+	root.deleteHolder(locks[0]) // This also shows that the holder's probes have released nothing.
+	d.await("lost", 1)
 }
 
 // brokenAfterOpen breaks a stream once it has started, and passes any other response on.
@@ -193,10 +207,7 @@ func (d *driver) requireNoticedDeletion(root grantor, path string, denied *atomi
 	d.send("lock", path)
 	d.await("held", 1)
 	d.eventually("was denied", denied.Load)
-	queue, err := root.Children(d.t.Context(), path, client.ChildrenQuery{})
-	check(d.t, err)
-	_, err = root.Delete(d.t.Context(), path+"/"+queue.Children[0].Name, client.Any())
-	check(d.t, err)
+	root.deleteHolder(path)
 	d.await("lost", 1)
 	if d.log.Has(unreadableHold) {
 		d.t.Error("after a single denial, the holder warned that it lacks the read permission, want no warning")
