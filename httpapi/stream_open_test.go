@@ -3,7 +3,9 @@ package httpapi_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -137,4 +139,33 @@ func TestAWaitingStreamPausesBetweenAttempts(t *testing.T) {
 			c.t.Errorf("the stream sent %q, want it to open within %d attempts", stream.Body, maxAttempts)
 		}
 	})
+}
+
+// A client such as curl must not take the end of a stream for the change that it awaits with once=true.
+func TestAStreamWithOnceIsBrokenOffBeforeItsChange(t *testing.T) {
+	for name, end := range map[string]func(*httpapi.API){
+		"shutdown": (*httpapi.API).EndStreams,
+		"lifetime": func(*httpapi.API) { time.Sleep(time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamLife = 10 * time.Second })
+				id, _, _ := w.openSession(1)
+				streams := map[*watcher]error{
+					w.watch("/v1/watch/a?once=true"):   io.ErrUnexpectedEOF,
+					w.watch(events(id) + "?once=true"): io.ErrUnexpectedEOF,
+					w.watch("/v1/watch/a"):             io.EOF,
+				}
+				synctest.Wait()
+				end(w.api)
+				for stream, want := range streams {
+					for range stream.events {
+					}
+					if !errors.Is(stream.err, want) {
+						t.Errorf("the stream %s ended with %v, want %v", stream.res.Request.URL, stream.err, want)
+					}
+				}
+			})
+		})
+	}
 }

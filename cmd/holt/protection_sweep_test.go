@@ -46,12 +46,13 @@ func (w *protectedWorld) sweep() {
 		lines = append(lines, "GET /v1/history"+path+"?include=data&recursive=true", "GET /v1/history"+path+"?include=data&deleted=true",
 			"GET /v1/queues"+path, "GET /v1/locks"+path, "GET /v1/children"+path+"?include=data")
 		if n := w.get(path); n != nil && n.NumChildren() > 0 {
-			lines = append(lines, "GET /v1/tree"+path+"?include=data", "GET /v1/documents"+path)
+			lines = append(lines, "GET /v1/tree"+path+"?include=data&skip_unreadable=true", "GET /v1/documents"+path)
 		}
 		for range pastStates {
 			at := fmt.Sprint("at=", pick(w.rng, w.states).Zxid)
 			lines = append(lines, "GET /v1/znodes"+path+"?"+at, pick(w.rng, []string{
-				"GET /v1/tree" + path + "?include=data&" + at, "GET /v1/children" + path + "?include=data&" + at, "GET /v1/documents" + path + "?" + at,
+				"GET /v1/tree" + path + "?include=data&skip_unreadable=true&" + at,
+				"GET /v1/children" + path + "?include=data&" + at, "GET /v1/documents" + path + "?" + at,
 			}))
 		}
 	}

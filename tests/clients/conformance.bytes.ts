@@ -40,4 +40,12 @@ for (const [name, body] of Object.entries(values)) {
 const exported = await holt.getTree({ path: { path: "bytes" }, query: { include: ["data"] } });
 await holt.putTree({ path: { path: "copy" }, body: exported.data as unknown as Blob });
 await expectBytes("the imported value", await read("copy/binary"), values.binary);
+
+async function lock() {
+	const session = await holt.postSession();
+	return holt.postLock({ path: { path: "bytes/lock" }, headers: { "Holt-Session": session.data!.id }, throwOnError: false });
+}
+await lock();
+const busy = await lock();
+if (busy.error?.code !== "locked") throw new Error(`a busy lock returned ${JSON.stringify(busy.error ?? busy.data)}, want the code locked`);
 console.log("hey-api: bytes are stored unchanged");

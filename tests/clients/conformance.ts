@@ -29,6 +29,10 @@ async function main(): Promise<void> {
 		params: { path: { path: "typescript/me" }, query: { mode: "ephemeral" }, header: { "Holt-Session": session.id } },
 	});
 	is("an ephemeral", mine.data?.stat.ephemeral_owner, session.owner);
+	const lock = (id: string) => holt.POST("/v1/locks/{path}", { params: { path: { path: "typescript/lock" }, header: { "Holt-Session": id } } });
+	is("a free lock", (await lock(session.id)).data?.held, true);
+	const busy = await lock((await holt.POST("/v1/sessions")).data!.id);
+	is("a busy lock", [busy.response.status, busy.error?.code, busy.error?.position], [423, "locked", 1]);
 	await holt.DELETE("/v1/sessions/{id}", { params: { path: { id: session.id } } });
 	const gone = await holt.GET("/v1/znodes/{path}", { params: { path: { path: "typescript/me" } } });
 	is("it is gone", gone.error?.code, "no_node");

@@ -235,6 +235,7 @@ func TestShellRecipesFailSafely(t *testing.T) {
 	t.Parallel()
 	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
 		s.run(m.URL, "reuse_entry_path")
+		s.run(m.URL, "busy_lock")
 		s.run(m.URL, `H=$H/wrong; ! pass /gate && ! follow /settings echo && ! acquire "" /lock me`)
 		for _, header := range []string{"ETag", "If-None-Match"} {
 			url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) { r.Header.Del(header) }, func(r *http.Response) error {

@@ -53,8 +53,9 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 			"TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts",
 		},
 	} {
-		// An older release cannot read the backups of a newer cluster version.
-		out := run("go test -vet=off -count=1 -v -skip TestTheExamplesOfTheManual/backups.md -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
+		// An older release cannot read the backups of a newer cluster version, and its shell-locks.md prints a busy lock's 202.
+		const skip = " -skip 'TestTheExamplesOfTheManual/backups.md|TestTheExamplesOfTheManual/guides/shell-locks.md'"
+		out := run("go test -vet=off -count=1 -v" + skip + " -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
 		for _, test := range tests {
 			if !strings.Contains(out, "--- PASS: "+test+" ") {
 				t.Errorf("go test %s of the previous release printed no PASS line for %s, want one:\n%.2000s", suite, test, out)

@@ -1,4 +1,4 @@
-// Command client uses a znode, a document and a queue through a client that oapi-codegen generated from openapi.yaml.
+// Command client uses a znode, a document, a queue and a lock through a client that oapi-codegen generated from openapi.yaml.
 package main
 
 import (
@@ -40,7 +40,7 @@ func run(ctx context.Context, url string) error {
 	if err != nil || none.ApplicationproblemJSON404 == nil || none.ApplicationproblemJSON404.Code != api.CodeNoNode {
 		return fmt.Errorf("reading a missing znode: %v, %+v", err, none)
 	}
-	return errors.Join(useDocument(ctx, c), useQueue(ctx, c))
+	return errors.Join(useDocument(ctx, c), useQueue(ctx, c), useLock(ctx, c))
 }
 
 func useDocument(ctx context.Context, c *api.ClientWithResponses) error {
@@ -68,6 +68,24 @@ func useQueue(ctx context.Context, c *api.ClientWithResponses) error {
 	finished, err := c.DeleteItemWithResponse(ctx, claim.JSON200.Path[1:], &api.DeleteItemParams{FencingToken: claim.JSON200.FencingToken})
 	if err != nil || finished.StatusCode() != http.StatusNoContent {
 		return fmt.Errorf("finishing an item: %v, %+v", err, finished)
+	}
+	return nil
+}
+
+func useLock(ctx context.Context, c *api.ClientWithResponses) error {
+	lock := func() (*api.PostLockResponse, error) {
+		session, err := c.PostSessionWithResponse(ctx, &api.PostSessionParams{})
+		if err != nil || session.JSON201 == nil {
+			return nil, fmt.Errorf("opening a session: %v, %+v", err, session)
+		}
+		params := &api.PostLockParams{HoltSession: session.JSON201.Id}
+		return c.PostLockWithBodyWithResponse(ctx, "app/lock", params, "application/octet-stream", http.NoBody)
+	}
+	if free, err := lock(); err != nil || free.JSON200 == nil {
+		return fmt.Errorf("acquiring a free lock: %v, %+v", err, free)
+	}
+	if busy, err := lock(); err != nil || busy.ApplicationproblemJSON423 == nil || busy.ApplicationproblemJSON423.Code != api.CodeLocked {
+		return fmt.Errorf("requesting a busy lock: %v, %+v", err, busy)
 	}
 	return nil
 }

@@ -86,3 +86,23 @@ reuse_entry_path() {
 		acquire "$session" /lock me && txn "$fence" && ! txn "$stale" && [ "$error" = bad_version ]
 }
 
+
+# A request for a busy lock fails with either status, and acquire waits. No session's ID is among curl's arguments.
+# This curl shortens each wait, and releases the lock before the second request of acquire.
+busy_lock() {
+	ann=$(holt session open --session-timeout 10m) && bob=$(holt session open --session-timeout 10m) &&
+		acquire "$ann" /busy ann || return 1
+	for query in '' '?holder=x'; do
+		! request "$H/locks/busy$query" -X POST -H "Holt-Session: $bob" && [ "$error" = locked ] || return 1
+	done
+	curl() {
+		echo "$*" >>arguments
+		for argument; do
+			shift
+			set -- "$@" "${argument%'?wait=10s'}"
+		done
+		[ "$(grep -c wait=10s arguments)" != 2 ] || holt session close "$ann"
+		command curl "$@"
+	}
+	acquire "$bob" /busy bob && [ "$(grep -c wait=10s arguments)" = 2 ] && release "$bob" /busy && ! grep "$bob" arguments
+}
