@@ -2,21 +2,23 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
 import { copyDifferences, copyObstacle } from "../static/compare/compare-copy.js"
-import { newAction, page, errorResponse, serverResponse } from "./fake-app.js"
+import { differenceList } from "../static/compare/compare-list.js"
+import { newAction, page, errorResponse, serverResponse, settle } from "./fake-app.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const stop = new AbortController().signal
 const below = (path, top) => path === top || path.startsWith(top + "/")
 
 /** Compares /a with b on a fake server that has the znodes, and that applies a transaction if its versions match.
- * The server records all writes. If onWrite is set, it responds to them instead. */
+ * The server records all writes. If onWrite is set, it responds to them instead. policies has the paths with a policy. */
 async function setUpComparison(t, znodes, b = "/b") {
-  const stored = new Map(), writes = [], w = { onWrite: null }
+  const stored = new Map(), writes = [], w = { onWrite: null, policies: [] }
   let zxid = 10
   const set = (path, more) => stored.set(path, { mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, ...more, stat: { version: 0, aversion: 0, czxid: ++zxid, num_children: 0, ...stored.get(path)?.stat, ...more.stat } })
   for (const [path, more] of Object.entries(znodes)) set(path, typeof more === "string" ? { data: more } : more)
   function applyOp(o) {
     const z = stored.get(o.path)
+    if (o.op === "raise") return o
     if (o.op === "create" ? z : !z || (o.version ?? (o.op === "set_acl" ? z.stat.aversion : z.stat.version)) !== (o.op === "set_acl" ? z.stat.aversion : z.stat.version) || (o.czxid ?? z.stat.czxid) !== z.stat.czxid) throw new Error(z ? "bad_version" : "no_node")
     if (o.op === "delete") stored.delete(o.path)
     else if (o.op === "create") set(o.path, { ...o, acl: o.acl || open })
@@ -26,6 +28,8 @@ async function setUpComparison(t, znodes, b = "/b") {
   }
   const p = page(t, async (method, url, { body }) => {
     if (url.pathname === "/v1/limits") return serverResponse(zxid, { txn_ops: 20, txn_bytes: 1000 })
+    if (url.pathname === "/v1/whoami") return serverResponse(zxid, {})
+    if (url.pathname.startsWith("/v1/policies")) return serverResponse(zxid, { policies: w.policies.map((path) => ({ path })) })
     if (method === "GET") {
       const top = decodeURIComponent(url.pathname.slice("/v1/tree".length)), lines = [...stored].filter(([path]) => url.searchParams.get("depth") === "0" ? path === top : below(path, top)).sort(([x], [y]) => x < y ? -1 : 1)
       return lines.length ? serverResponse(zxid, lines.map(([path, z]) => JSON.stringify({ path, ...z }) + "\n").join("")) : errorResponse(zxid, 404, "no_node")
@@ -49,7 +53,7 @@ async function setUpComparison(t, znodes, b = "/b") {
   const at = (path) => c.differences[c.index(path)]
   const copy = (to, ...paths) => copyDifferences({ app: p.app, action: newAction(), c, to, undone() {} }, paths.map(at))
   const data = () => Object.fromEntries([...stored].map(([path, z]) => [path, z.data]))
-  return Object.assign(w, { app: p.app, c, at, copy, data, set, stored, toasts, writes })
+  return Object.assign(w, { p, app: p.app, c, at, copy, data, set, stored, toasts, writes })
 }
 
 /** Runs the action of the latest toast, and waits for its write. */
@@ -161,4 +165,56 @@ test("a copy that exceeds the limit of a transaction is refused before any write
   const w = await setUpComparison(t, { "/a": "", ...many, "/b": "" })
   await assert.rejects(w.copy("b", ...w.c.differences.map((d) => d.at)), { detail: /limited to 20 changes/ })
   assert.deepEqual(w.writes, [])
+})
+
+test("a copy of an item, and the undo of its delete, raise the counter of its queue in their transactions", async (t) => {
+  const w = await setUpComparison(t, { "/a": "", "/b": "", "/b/item-0000000007": "job" })
+  await w.copy("a", "/item-0000000007")
+  await w.copy("b", "/item-0000000007")
+  await undo(w)
+  assert.deepEqual(w.writes.map((ops) => ops.map(({ op }) => op)), [["create", "raise"], ["delete"], ["create", "raise"]])
+  assert.deepEqual([w.writes[0][1], w.writes[2][1]], [{ op: "raise", path: "/a", created: 8 }, { op: "raise", path: "/b", created: 8 }])
+})
+
+/** Shows the list of the differences, and clicks one of its buttons. */
+async function clickInList(t, w, label) {
+  globalThis.ResizeObserver = class { observe() {} }
+  t.after(() => delete globalThis.ResizeObserver)
+  // The list stays outside the document, so that it does not move the focus.
+  const { element } = differenceList(w.app, w.c, { value: w.c, take() {} }, () => {}, () => {})
+  w.p.click(label, element)
+  await settle()
+}
+
+test("a copy takes one click, unless it replaces an ACL or puts the value under another policy", async (t) => {
+  const local = [{ scheme: "ip", id: "::1", perms: "cdrwa" }]
+  for (const [sourceAcl, policies, question] of [
+    [local, [], null],
+    [open, [], /Replace an ACL.*\+ Everyone cdrwa/],
+    [local, ["/b"], /\/b\/key is under the policy of \/b, but \/a\/key would be under no policy/],
+  ]) {
+    const w = await setUpComparison(t, { "/a": "", "/a/key": { data: "old", acl: local }, "/b": "", "/b/key": { data: "new", acl: sourceAcl } })
+    w.policies = policies
+    await clickInList(t, w, "Copy to A")
+    if (question) {
+      assert.match(w.p.text(), question)
+      assert.deepEqual(w.writes, [])
+      w.p.click("Copy")
+      await settle()
+    }
+    assert.equal(w.data()["/a/key"], "new", String(question))
+  }
+})
+
+test("'Copy all' writes nothing before it has shown a change of the policy", async (t) => {
+  const w = await setUpComparison(t, sample)
+  await clickInList(t, w, "Copy all to A…")
+  w.policies = ["/b/new"]
+  w.p.click("Copy and delete")
+  await settle()
+  assert.match(w.p.text(), /\/b\/new is under the policy of \/b\/new.*2 znodes/)
+  assert.deepEqual(w.writes, [])
+  w.p.click("Copy and delete")
+  await settle()
+  assert.equal(w.data()["/a/new"], "3")
 })

@@ -52,6 +52,9 @@ class Element extends Node {
   get children() {
     return this.nodes.filter((n) => n instanceof Element)
   }
+  get childElementCount() {
+    return this.children.length
+  }
   get firstElementChild() {
     return this.children[0] || null
   }

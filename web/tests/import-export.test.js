@@ -144,3 +144,27 @@ test("an export suggests its own path as the destination, unless one was typed",
   await choose(p, async () => new TextEncoder().encode(line("/at/test")).buffer)
   assert.equal(p.control("To").value, "/staging")
 })
+
+test("an import of an item first raises the counter of its queue", async (t) => {
+  const writes = []
+  const p = page(t, (method, url, { body }) => {
+    if (method === "GET") return errorResponse(5, 404, "no_node")
+    writes.push(method === "POST" ? JSON.parse(body).ops : url.pathname)
+    return serverResponse(6, { results: [{ stat: {} }] })
+  })
+  await openImport(p, line("/other/item-0000000007"))
+  p.click("Import")
+  await settle()
+  assert.deepEqual(writes, [[{ op: "raise", path: "/at", created: 8 }], "/v1/tree/at/item-0000000007"])
+})
+
+test("a document does not inherit the destination of the export before it, whose preview calls no directory a string", async (t) => {
+  const p = page(t, () => errorResponse(5, 404, "no_node"))
+  await openImport(p, line("/old").replace('"old"', '""'), line("/old/key"))
+  assert.equal(p.control("To").value, "/at/old")
+  assert.doesNotMatch(p.text(), /empty string/)
+  p.control("File").files = [{ name: "f.yaml", size: 5, arrayBuffer: async () => new TextEncoder().encode("a: 1\n").buffer }]
+  p.control("File").fire("change")
+  await settle()
+  assert.equal(p.control("To").value, "/at")
+})

@@ -3,6 +3,7 @@
 
 import { plural } from "../../widgets/format.js"
 import { ancestors } from "../../connection/path.js"
+import { pathMapper } from "../../connection/subtree.js"
 
 /** Returns a function that gives the path of the policy that covers a path in the subtree, or "".
  * @param {App["api"]} api @param {string} root @returns {Promise<(path: string) => string>} */
@@ -16,7 +17,7 @@ async function policiesOf(api, root) {
  * @param {App["api"]} api @param {string[]} paths @param {string} from @param {string} to */
 export async function policyChangeWarning(api, paths, from, to) {
   const [before, after] = await Promise.all([policiesOf(api, from), policiesOf(api, to)])
-  const target = (/** @type {string} */ path) => to + path.slice(from.length)
+  const target = pathMapper(from, to)
   const affected = paths.filter((path) => before(path) !== after(target(path)))
   if (!affected.length) return ""
   const [path] = affected, describe = (/** @type {string} */ policy) => (policy ? `the policy of ${policy}` : "no policy")

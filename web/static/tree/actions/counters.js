@@ -1,0 +1,94 @@
+// Keeps sequence counters ahead of the znodes that the UI creates under given names. Such a create advances its parent's
+// counter by only one, so a queue would later refuse a new item, or serve it before the older ones.
+
+import { ancestors, parent } from "../../connection/path.js"
+import { asProblem } from "../../connection/problems.js"
+import { ndjson } from "../../connection/subtree.js"
+import { txn } from "../../widgets/helpers.js"
+
+/** A znode that a write creates, at its new path. created is the counter of its original, if it has one.
+ * @typedef {{path: string, mode?: string, created?: number}} NewZnode */
+
+/** Matches a sequence number. As on the server, it must be zero-padded, because other digits are more likely a time or an ID. */
+const SEQUENCE_NUMBER = /0\d{9}$/
+
+/** The entry that lets a transaction raise the counter of a znode that it has created, and then replace the ACL. */
+const TEMPORARY_ENTRY = { scheme: "world", id: "anyone", perms: "ca" }
+
+/** Returns the lowest counter that the parent of each numbered path may have. @param {string[]} paths */
+function countersAbove(paths) {
+  const counters = /** @type {Map<string, number>} */ (new Map())
+  for (const path of paths) {
+    const [number] = SEQUENCE_NUMBER.exec(path) || []
+    if (number) counters.set(parent(path), Math.max(counters.get(parent(path)) ?? 0, Number(number) + 1))
+  }
+  return counters
+}
+
+/** Returns the ops that must follow the creates of the znodes in their transaction. Each copy gets the counter of its
+ * original, and each parent one above the numbers of its new children.
+ * @param {NewZnode[]} znodes @param {boolean} [parents] whether the first create also creates its missing parents */
+export function raiseOps(znodes, parents = false) {
+  const paths = znodes.map(({ path }) => path)
+  const counters = countersAbove(parents ? [...ancestors(paths[0]), ...paths] : paths)
+  const children = /** @type {Map<string, number>} */ (new Map())
+  for (const path of paths) children.set(parent(path), (children.get(parent(path)) ?? 0) + 1)
+  for (const { path, mode, created = 0 } of znodes) {
+    // With a counter, an empty container would count as emptied, and the cluster would delete it.
+    if (mode !== "container" || children.has(path)) counters.set(path, Math.max(counters.get(path) ?? 0, created))
+  }
+  return [...counters]
+    .filter(([path, created]) => created > (children.get(path) ?? 0))
+    .map(([path, created]) => ({ op: "raise", path, created }))
+}
+
+/** Applies ops and then raises in one transaction. A raise needs the create permission, which the ops alone may not need:
+ * - A new znode whose own ACL denies the raise gets that ACL only at the end of the transaction.
+ * - An existing znode keeps its counter if the caller may not create its children, as in a revert from the history.
+ * @param {App} app @param {Action} action @param {any[]} ops @param {any[]} raises @param {string} [session]
+ * @returns {Promise<ApiResponse>} its results begin with those of ops */
+export async function txnWithRaises(app, action, ops, raises, session) {
+  try {
+    return await txn(app, action, [...ops, ...raises], session)
+  } catch (err) {
+    const { code, body } = asProblem(err)
+    const denied = code === "no_auth" && raises[body.failed - ops.length]
+    if (!denied) throw err
+    const isNew = ops.some((op) => op.op === "create" && op.path === denied.path)
+    if (isNew) return txn(app, action, withDeferredAcls(ops, raises), session)
+    return txnWithRaises(app, action, ops, raises.filter((op) => op !== denied), session)
+  }
+}
+
+/** Returns a transaction in which each new znode that has a raise gets its ACL after that raise. No other client sees the
+ * temporary ACL. A create with parents is left alone, because they would keep it.
+ * @param {any[]} ops @param {any[]} raises */
+function withDeferredAcls(ops, raises) {
+  const raised = new Set(raises.map(({ path }) => path))
+  const isDeferred = (/** @type {any} */ op) => op.op === "create" && op.acl && !op.parents && raised.has(op.path)
+  return [
+    ...ops.map((op) => (isDeferred(op) ? { ...op, acl: [...op.acl, TEMPORARY_ENTRY] } : op)),
+    ...raises,
+    ...ops.filter(isDeferred).map(({ path, acl }) => ({ op: "set_acl", path, acl })),
+  ]
+}
+
+/** Returns the lines of an import, with each counter above the numbers of its znode's children. @param {TreeLine[]} lines */
+export function withRaisedCounters(lines) {
+  const counters = countersAbove(lines.map(({ path }) => path))
+  return lines.map((line) => ({ ...line, created: Math.max(line.created ?? 0, counters.get(line.path) ?? 0) }))
+}
+
+/** Raises the counters above the roots of an import, which cannot contain a raise. That happens first, because it at worst
+ * skips some numbers. A missing parent is created with its counter, and otherwise as the import would create it.
+ * @param {App} app @param {Action} action @param {string[]} roots */
+export async function raiseCountersAbove(app, action, roots) {
+  const counters = countersAbove(roots.flatMap((root) => [...ancestors(root), root]))
+  for (const [path, created] of counters) {
+    const response = await txn(app, action, [{ op: "raise", path, created }])
+      .catch((err) => (asProblem(err).code === "no_auth" ? null : Promise.reject(err)))
+    if (!response || (await response.json()).results[0].stat) continue
+    const body = ndjson([{ path, mode: "persistent", ttl_ms: 0, created, data: "", encoding: "utf8" }])
+    await app.api.write("PUT", app.api.url("/v1/tree", path, { parents: true }), { action, body })
+  }
+}
