@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -10,10 +11,20 @@ import (
 	"holt/sessions/service"
 )
 
-// After TakeOverSession has moved a session to a new connection, the old connection's reads, renewals, close and
+// takeOver prepares and writes the takeover of a session.
+func takeOver(ctx context.Context, s *service.Service, c *service.Caller, owner znode.Owner, id service.SessionID, timeout time.Duration,
+) (*znode.Session, error) {
+	prepared, err := s.PrepareTakeOver(ctx, c, owner, id, timeout, nil)
+	if err != nil {
+		return nil, err
+	}
+	return prepared.Write(ctx)
+}
+
+// After a takeover has moved a session to a new connection, the old connection's reads, renewals, close and
 // already queued write fail with SessionMoved. A takeover fails with a wrong password, or if the session is unknown or
 // closed. The new connection can read and can close the session.
-func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
+func TestATakeoverFencesTheOldConnection(t *testing.T) {
 	node, ctx := apitest.NewNode(), t.Context()
 	defer node.Close()
 	cfg := node.Config().ServiceConfig
@@ -36,9 +47,9 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	old := &service.Caller{Session: &first.Key, Generation: first.Generation()}
 
 	proposed := node.Proposed()
-	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, service.SessionID{1}, time.Minute, nil)
+	_, err = takeOver(ctx, s, &service.Caller{}, first.Owner, service.SessionID{1}, time.Minute)
 	wantCode("wrong password", err, service.SessionExpired)
-	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner+1, id, time.Minute, nil)
+	_, err = takeOver(ctx, s, &service.Caller{}, first.Owner+1, id, time.Minute)
 	wantCode("unknown session", err, service.SessionExpired)
 	if node.Proposed() != proposed {
 		t.Errorf("the failed takeovers caused %d proposals, want 0", node.Proposed()-proposed)
@@ -47,9 +58,9 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	// The old connection has queued this write, but it reaches the log after the takeover.
 	pipeline := service.NewPipeline[int](s, old, func() {})
 	pipeline.Add(0, 0, "", []znode.Op{znode.CreateOp(znode.MustPath("/late"), "", znode.Ephemeral)})
-	second, err := s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Millisecond, nil)
+	second, err := takeOver(ctx, s, &service.Caller{}, first.Owner, id, time.Millisecond)
 	if err != nil || second.Timeout != service.DefaultMinSessionTimeout.Milliseconds() {
-		t.Fatalf("TakeOverSession() = %+v, %v, want success with the minimum timeout of %v", second, err, service.DefaultMinSessionTimeout)
+		t.Fatalf("takeOver() = %+v, %v, want success with the minimum timeout of %v", second, err, service.DefaultMinSessionTimeout)
 	}
 	pipeline.Close(nil)
 	pipeline.Run()
@@ -75,6 +86,6 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {
 		t.Errorf("EndSession() on the new connection = %+v, %v, want success", res, err)
 	}
-	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Minute, nil)
+	_, err = takeOver(ctx, s, &service.Caller{}, first.Owner, id, time.Minute)
 	wantCode("closed session", err, service.SessionExpired)
 }
