@@ -160,6 +160,80 @@ func measureLiveDocument(b *testing.B, clients int, polls bool) float64 {
 	return float64(c.serverCPU()-cpu-sending) / float64(b.N)
 }
 
+// BenchmarkBurst measures the member's CPU time for 3,000 writes below a small document that many clients follow, and for the
+// change of a key that follows them. It excludes the clients' threads. of-tenth is the ratio to a tenth of the clients, which
+// should be at most 12. A write of a key would end the polls, so the burst writes an ephemeral in their case.
+func BenchmarkBurst(b *testing.B) {
+	for _, kind := range []string{"streams", "polls"} {
+		var tenth float64
+		for _, clients := range []int{500, 5000} {
+			b.Run(kind+"="+strconv.Itoa(clients), func(b *testing.B) {
+				cost := measureBurst(b, clients, kind == "polls")
+				b.ReportMetric(cost/1e6, "cpu-ms/burst")
+				if tenth > 0 {
+					b.ReportMetric(cost/tenth, "of-tenth")
+				}
+				tenth = cost
+			})
+		}
+	}
+}
+
+// measureBurst returns the member's CPU time for one burst, in ns.
+func measureBurst(b *testing.B, clients int, polls bool) float64 {
+	const writes, marker = 3000, "~"
+	s := newSource(b)
+	s.propose(znode.SetOp(s.path, marker))
+	target, written := "/v1/watch/app?document=true", s.path
+	if polls {
+		target, written = "/v1/documents/app", s.createEphemeral("worker")
+	}
+	c := connectCountingClients(b, s.handler(), clients, target, marker)
+	c.await(b, 0, int64(clients))
+	var cpu int64
+	for b.Loop() {
+		if polls {
+			sendPolls(s, c)
+		}
+		for waiting, _ := s.Hub.Streams(); waiting < clients; waiting, _ = s.Hub.Streams() {
+			time.Sleep(time.Millisecond)
+		}
+		before, began := c.got.Load(), c.serverCPU()
+		for range writes {
+			s.propose(znode.SetOp(written, "x"))
+		}
+		c.awaitIdleServer()
+		s.propose(znode.SetOp(s.path, marker))
+		c.await(b, before, int64(clients))
+		c.awaitIdleServer()
+		cpu += c.serverCPU() - began
+	}
+	return float64(cpu) / float64(b.N)
+}
+
+// awaitIdleServer waits, for at most a minute, until the server has used next to no CPU time for a while.
+func (c *streamClients) awaitIdleServer() {
+	const interval = 200 * time.Millisecond
+	for range time.Minute / interval {
+		before := c.serverCPU()
+		time.Sleep(interval)
+		if time.Duration(c.serverCPU()-before) < interval/50 {
+			return
+		}
+	}
+}
+
+// createEphemeral creates an ephemeral sibling of the source's znode, and returns its path.
+func (s *source) createEphemeral(name string) znode.Path {
+	key, path := znode.SessionKey{1}, s.path.Parent().Child(name)
+	s.propose(znode.OpenSessionOp(key, time.Hour.Milliseconds()))
+	op := znode.CreateOp(path, "", znode.Ephemeral)
+	if _, err := s.Propose(context.Background(), &znode.Txn{Session: &key, Ops: []znode.Op{op}}); err != nil {
+		s.b.Fatal(err)
+	}
+	return path
+}
+
 // sendPolls lets each client poll for the next version of the document /app. It returns its own CPU time in ns.
 func sendPolls(s *source, c *streamClients) int64 {
 	runtime.LockOSThread()
@@ -171,7 +245,9 @@ func sendPolls(s *source, c *streamClients) int64 {
 	}
 	var tag znode.DocumentTag
 	for n := range now.Tree.Subtree(s.path.Parent()) {
-		tag.Add(n.Mzxid())
+		if n.Owner() == 0 {
+			tag.Add(n.Mzxid())
+		}
 	}
 	request := []byte("GET /v1/documents/app?wait=1m HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: " + tag.String() + "\r\n\r\n")
 	for _, fd := range c.fds {

@@ -58,14 +58,15 @@ type Hub struct {
 	mu       sync.Mutex // guards the fields below and Subscription.slot
 	closed   bool
 	index    index
-	matching matching // scratch space for the record being dispatched
+	matching matching            // scratch space for the record being dispatched
+	changed  map[string]struct{} // the paths of index.batched that the state being dispatched has changed
 }
 
 // NewHub returns a hub that has no state yet. Its goroutine runs until Close is called.
 func NewHub(cfg Config) *Hub {
 	h := &Hub{
 		max: cfg.MaxSubscriptions, published: make(chan struct{}, 1), done: make(chan struct{}), ended: make(chan struct{}),
-		index: newIndex(), matching: newMatching(),
+		index: newIndex(), matching: newMatching(), changed: make(map[string]struct{}),
 	}
 	if h.max <= 0 {
 		h.max = DefaultMaxSubscriptions
@@ -160,6 +161,7 @@ func (h *Hub) dispatch(s *znode.State) {
 				}
 				h.offer(r)
 			}
+			h.notifyBatched(last, s.Zxid)
 		}
 	}
 	h.dispatched.Store(uint64(s.Zxid))
@@ -170,10 +172,23 @@ func (h *Hub) dispatch(s *znode.State) {
 func (h *Hub) offer(r *znode.Record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.index.noteBatched(r, h.changed)
 	h.index.match(r, &h.matching)
 	if len(h.matching.found) > 0 {
 		h.matching.deliver(r, &h.encodings, &h.pushes)
 	}
+}
+
+// notifyBatched tells the batched subscriptions of the changes that offer has noted between last and z.
+func (h *Hub) notifyBatched(last, z znode.Zxid) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for path := range h.changed {
+		for _, s := range h.index.batched[path] {
+			s.skip(last, z)
+		}
+	}
+	clear(h.changed)
 }
 
 // skip notifies all subscriptions that the history lacks some of the transactions between last and z.

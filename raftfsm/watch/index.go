@@ -10,6 +10,7 @@ import (
 type index struct {
 	at      map[string][]*Subscription      // non-recursive subscriptions by path
 	below   map[string][]*Subscription      // recursive subscriptions by path
+	batched map[string][]*Subscription      // subscriptions with Filter.Batched by path; they are in neither map above
 	session map[znode.Owner][]*Subscription // session subscriptions by owner
 	n       int
 	paths   int // total paths of all subscriptions
@@ -19,6 +20,7 @@ func newIndex() index {
 	return index{
 		at:      make(map[string][]*Subscription),
 		below:   make(map[string][]*Subscription),
+		batched: make(map[string][]*Subscription),
 		session: make(map[znode.Owner][]*Subscription),
 	}
 }
@@ -51,7 +53,10 @@ func (x *index) remove(s *Subscription) {
 
 // pathMap returns the map that holds the paths of s.
 func (x *index) pathMap(s *Subscription) map[string][]*Subscription {
-	if s.filter.Recursive {
+	switch {
+	case s.filter.Batched:
+		return x.batched
+	case s.filter.Recursive:
 		return x.below
 	}
 	return x.at
@@ -72,7 +77,7 @@ func removeFrom[K comparable](m map[K][]*Subscription, key K, s *Subscription) {
 
 // each calls f for every subscription that has a path or a session, once for each of its paths.
 func (x *index) each(f func(*Subscription)) {
-	for _, m := range []map[string][]*Subscription{x.at, x.below} {
+	for _, m := range []map[string][]*Subscription{x.at, x.below, x.batched} {
 		for _, all := range m {
 			for _, s := range all {
 				f(s)
@@ -120,6 +125,23 @@ func (x *index) matchBelow(e *znode.Event, i int, m *matching) {
 		for _, s := range x.below[p.String()] {
 			if s.filter.wantsBelow(e.Type) {
 				m.add(s, i)
+			}
+		}
+	}
+}
+
+// noteBatched adds to changed each path of a batched subscription that is at or above an event of r.
+func (x *index) noteBatched(r *znode.Record, changed map[string]struct{}) {
+	if len(x.batched) == 0 {
+		return
+	}
+	for i := range r.Events {
+		for p := r.Events[i].Path; ; p = p.Parent() {
+			if _, ok := x.batched[p.String()]; ok {
+				changed[p.String()] = struct{}{}
+			}
+			if p.IsRoot() {
+				break
 			}
 		}
 	}

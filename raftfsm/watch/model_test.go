@@ -278,6 +278,7 @@ func (sub *subscriber) filter() (f Filter) {
 		f.Paths = append(f.Paths, znode.MustPath(modelPaths[sub.rng.IntN(len(modelPaths))]))
 	}
 	f.Recursive, f.Data, f.Children = sub.rng.IntN(2) == 0, sub.rng.IntN(4) > 0, sub.rng.IntN(2) == 0
+	f.Batched = sub.rng.IntN(4) == 0
 	return f
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
+	"holt/tests/tier"
 )
 
 const (
@@ -154,6 +155,59 @@ func TestThousandsOfStreams(t *testing.T) {
 		c.Close()
 	}
 	harness.Eventually(t, slack, "the goroutines are gone", func() bool { return m.Metric("go_goroutines") <= before+spareGoroutines })
+}
+
+// While pipelines write the keys of a document that thousands of streams on the leader follow, the cluster keeps its leader,
+// and every stream ends up with the last version.
+func TestABurstBesideThousandsOfStreamsCausesNoElection(t *testing.T) {
+	tier.Long(t)
+	const bursts, writes = 5, 3000
+	leader := bin.NewCluster(t, 3, nil).Start().Leader()
+	put := func(path, data string) {
+		if _, err := leader.Client().Put(t.Context(), path, []byte(data), client.Any()); err != nil {
+			t.Fatalf("writing %s: %v", path, err)
+		}
+	}
+	put("/flags", "")
+	put("/flags/key", "first")
+	ends := make(chan error, manyStreams)
+	for range manyStreams {
+		c, err := net.DialTimeout("tcp", leader.HTTPAddr, endTime)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := io.WriteString(c, "GET /v1/watch/flags?document=true HTTP/1.0\r\nHost: localhost\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		go func() { ends <- awaitText(c, `data: {"key":"last"}`+"\n") }()
+	}
+	harness.Eventually(t, endTime, "all streams are open", func() bool { return leader.Metric("go_goroutines") >= manyStreams })
+	term := leader.Metric("holt_raft_term")
+	var lines strings.Builder
+	for i := range writes {
+		fmt.Fprintf(&lines, `{"op":"set","path":"/flags/key","data":"%d"}`+"\n", i)
+	}
+	for range bursts {
+		response, err := http.Post(leader.URL+"/v1/pipeline", "application/x-ndjson", strings.NewReader(lines.String()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		results, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if n := bytes.Count(results, []byte(`"mzxid"`)); err != nil || n != writes {
+			t.Fatalf("a pipeline applied %d writes and ended with %v, want %d writes: %.300s", n, err, writes, results)
+		}
+	}
+	put("/flags/key", "last")
+	for range manyStreams {
+		if err := <-ends; err != nil {
+			t.Fatalf("a stream did not deliver the last version: %v", err)
+		}
+	}
+	if now := leader.Metric("holt_raft_term"); now != term {
+		t.Errorf("the term went from %v to %v, want no election", term, now)
+	}
 }
 
 // openWatch requests a stream for /n and waits for its open event.

@@ -18,6 +18,8 @@ type Filter struct {
 	Children bool
 	// ACL stands for NodeACLChanged, which no stream subscribes to.
 	ACL bool
+	// Batched changes how the hub notifies a subscription, but not its events.
+	Batched bool
 	// Session, if nonzero, selects the events addressed to that session. The other fields are then ignored.
 	Session znode.Owner
 }
