@@ -176,7 +176,7 @@ func TestReplicationReusesItsConnections(t *testing.T) {
 	})
 }
 
-func TestFollowingCountsOnlyTheMembersThatAcceptHeartbeats(t *testing.T) {
+func TestFollowingCountsOnlyTheMembersThatAcceptHeartbeatsAndAppends(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		await := func(when string, voters, observers int) {
 			t.Helper()
@@ -195,6 +195,11 @@ func TestFollowingCountsOnlyTheMembersThatAcceptHeartbeats(t *testing.T) {
 		await("while a voter is frozen", 1, 1)
 		c.Thaw(voter)
 		await("after its thaw", 2, 1)
+		c.Disk(voter).Break(raftfsmtest.ErrNoSpace)
+		mustPropose(t, c, c.Leader(), sequential("refused by one disk"))
+		await("while a voter's disk is full", 1, 1)
+		c.Disk(voter).Break(nil)
+		await("once it has space again", 2, 1)
 		c.Crash(observer)
 		await("after the crash of the observer", 2, 0)
 		c.Start(observer)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
@@ -66,6 +67,18 @@ func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 		p.Signal(syscall.SIGTERM)
 		if code, _ := p.Exit(); code != cli.ExitDone || dataAt(s, "/lock") != "(none)" {
 			t.Errorf("after SIGTERM: exit status %d, data %q; want 0 and /lock deleted", code, dataAt(s, "/lock"))
+		}
+	})
+	t.Run("finishes a script under nohup", func(t *testing.T) {
+		e := newScriptEnv(t, `echo begun; `+awaitRelease)
+		e.write("script", "lock /job -- sh program\ncreate /ended\n")
+		p := e.start("nohup holt shell <script")
+		p.Await("begun")
+		p.Signal(syscall.SIGHUP)
+		time.Sleep(repeatTime)
+		e.write("released", "")
+		if code, _ := p.Exit(); code != cli.ExitDone || !strings.Contains(p.Output(), "/ended") {
+			t.Errorf("after SIGHUP under nohup: exit status %d, output %q; want 0 and the script's last line run", code, p.Output())
 		}
 	})
 	t.Run("keeps watching under nohup", func(t *testing.T) {

@@ -58,6 +58,19 @@ func TestNewFromEnvFillsOnlyWhatTheProgramLeavesUnset(t *testing.T) {
 	}
 }
 
+// A program under holt lock must see the last holder's writes however it configures its client.
+func TestNewObeysHoltSync(t *testing.T) {
+	t.Setenv("HOLT_SYNC", "required")
+	c, err := New(Config{Endpoints: []string{"localhost:1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if got := c.credentials.cfg.FirstSync; got != RequireSync {
+		t.Errorf("FirstSync = %v, want %v", got, RequireSync)
+	}
+}
+
 func TestNewFromEnvNamesTheVariableForAnIgnoredSecret(t *testing.T) {
 	t.Setenv("HOLT_TOKEN", "sesame")
 	for _, user := range []string{"", "ann"} {

@@ -68,6 +68,22 @@ func TestExpiresReturnsTheEarliestExpiryInTheCertificateChain(t *testing.T) {
 }
 
 // A client keeps its certificate while the chain of the renewed one is incomplete, unless its own was no better.
+func TestRereadRefusesAnExpiredCertificateWhileTheLastOneIsValid(t *testing.T) {
+	f, ca := newCertDir(t), authority(t)
+	f.CA = ""
+	for start, wantErr := range map[string]bool{"sound": true, "expired": false} {
+		f.install(ca, start)
+		first, err := f.Read()
+		if err != nil {
+			t.Fatalf("Read() of a %s chain = %v, want no error", start, err)
+		}
+		f.install(ca, "expired")
+		if _, err := f.Reread(first); (err != nil) != wantErr {
+			t.Errorf("Reread() of an expired certificate after one that was %s = %v, want an error: %t", start, err, wantErr)
+		}
+	}
+}
+
 func TestRereadRefusesANewlyTruncatedChain(t *testing.T) {
 	f, ca := newCertDir(t), authority(t)
 	f.CA = ""

@@ -317,6 +317,7 @@ func TestUnusableTLSFilesHarmNoClient(t *testing.T) {
 		check(t, err)
 		der, err := x509.MarshalPKCS8PrivateKey(edwards)
 		check(t, err)
+		expiredCert, expiredKey := ca.sign("app", time.Now().Add(-time.Minute))
 		write := func(situation string) {
 			t.Helper()
 			front.prepare(closeAfterwards)
@@ -330,6 +331,7 @@ func TestUnusableTLSFilesHarmNoClient(t *testing.T) {
 			"half a certificate":      next.with(pemFiles{"app.crt": next["app.crt"][:300]}),
 			"half an intermediate":    next.with(pemFiles{"app.crt": next["app.crt"] + ca.text[:300]}),
 			"half a key":              next.with(pemFiles{"app.key": next["app.key"][:90]}),
+			"an expired certificate":  {"app.crt": expiredCert, "app.key": expiredKey},
 			"an empty certificate":    {"app.crt": ""},
 			"an empty CA file":        {"ca.crt": ""},
 			"half a CA file":          {"ca.crt": newTestCA(t, "new").text + ca.text[:300]},
@@ -346,6 +348,25 @@ func TestUnusableTLSFilesHarmNoClient(t *testing.T) {
 		}
 		write("pipes")
 	})
+}
+
+// On Windows, overwriting a file changes neither its inode nor its st_ctime.
+func TestPythonNoticesFilesThatChangeOnlyTheirModificationTime(t *testing.T) {
+	t.Parallel()
+	ca, dir := newTestCA(t, "old"), t.TempDir()
+	front, first, renewed := startTLSFront(t, ca), ca.client("app"), ca.client("app")
+	writeWithOneSize := func(files pemFiles) {
+		for name, text := range files {
+			pemFiles{name: text + strings.Repeat("\n", 2000-len(text))}.write(t, dir)
+		}
+	}
+	writeWithOneSize(first)
+	h := startHolderWith(t, "python", dir, []string{"CONSTANT_CTIME=1"}, front.url)
+	front.prepare(closeAfterwards)
+	h.expect("append /items x", "ok")
+	writeWithOneSize(renewed)
+	h.expect("append /items x", "ok")
+	front.wantAttempts(t, "before and after the renewal", first, renewed)
 }
 
 func TestNewConnectionsUseRenewedTLSFiles(t *testing.T) {

@@ -216,6 +216,26 @@ func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 	}
 }
 
+func TestACommentInAnAWSFileBeginsAfterABlank(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	t.Setenv("AWS_CONFIG_FILE", file)
+	t.Setenv("AWS_PROFILE", "")
+	for text, want := range map[string]string{
+		"a#b;c":           "a#b;c",
+		`a\`:              `a\`,
+		"a # the new key": "a",
+		"a\t; it's new":   "a",
+		`"a #b" # quoted`: "a #b",
+	} {
+		if err := os.WriteFile(file, []byte("[default] # ours\naws_secret_access_key = "+text+"\nregion = north\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if profile, err := readProfile(); err != nil || profile["aws_secret_access_key"] != want || profile["region"] != "north" {
+			t.Errorf("with the secret %s, readProfile() = %v, %v; want the secret %s and a region", text, profile, err, want)
+		}
+	}
+}
+
 // handlerTransport passes every request to a handler, and never opens a connection.
 type handlerTransport http.HandlerFunc
 

@@ -14,6 +14,14 @@ class Subclass(holt.Client):
         super().__init__(tls=tls, **settings)
 
 
+def stat_with_constant_ctime(*args, stat=os.stat, **options):
+    result = stat(*args, **options)
+    return os.stat_result(tuple(result), {"st_mtime_ns": result.st_mtime_ns, "st_ctime_ns": 0})
+
+
+if os.environ.get("CONSTANT_CTIME"):
+    os.stat = stat_with_constant_ctime
+
 client = Subclass.from_env(timeout=60, session_timeout=60)
 os.chdir("/")  # The variables may have relative paths.
 locks = []

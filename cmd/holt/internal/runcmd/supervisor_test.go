@@ -51,3 +51,26 @@ func TestProgramRunnersWaitForHoltsOwnInterruptAfterASignalEndsTheProgram(t *tes
 		}
 	}
 }
+
+// expiringContext passes its deadline when it is first asked for a value. shellRunner.run does that after its command has exited,
+// to find out whether it must wait for a signal.
+type expiringContext struct {
+	context.Context
+	err error
+}
+
+func (c *expiringContext) Err() error { return c.err }
+
+func (c *expiringContext) Value(any) any {
+	c.err = context.DeadlineExceeded
+	return nil
+}
+
+func TestATimeLimitThatPassesAfterACommandsSuccessDoesNotUndoIt(t *testing.T) {
+	ctx := &expiringContext{Context: context.Background()}
+	sh := &shellRunner{flags: &cli.ClientFlags{}, con: &cli.Console{Out: io.Discard, Err: io.Discard}}
+	defer sh.close()
+	if err := sh.run(ctx, "exit 0"); err != nil || ctx.Err() == nil {
+		t.Errorf("run() = %v with a context that ends with %v, want nil after the deadline", err, ctx.Err())
+	}
+}
