@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+	"unsafe"
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
@@ -132,5 +133,31 @@ func TestReadersShareAFailureOnlyWhereItIsTheirOwn(t *testing.T) {
 	apply(znode.PutOp(binary, "text"))
 	if err := read("10.0.0.1", false); err != nil {
 		t.Errorf("after the repair, the read returned %v, want success", err)
+	}
+}
+
+func TestAFailedEncodingIsNotRepeatedUntilTheDocumentChanges(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // The reader keeps a failure only until the next collection.
+	m := znode.NewMachine()
+	m.SetRules(znode.NewestRules)
+	put := func(path, data string) {
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath(path), data)}})
+	}
+	reader := new(Service).OpenDocument(znode.MustPath("/app"), document.Format{})
+	read := func() error {
+		_, err := reader.Read(newView(m.State(), &Caller{}), m.Zxid(), func(znode.DocumentTag) bool { return false })
+		return err
+	}
+	put("/app", "\xff")
+	first := ErrorOf(read())
+	put("/other", "")
+	// A second encoding would format a new detail.
+	second := ErrorOf(read())
+	if unsafe.StringData(second.Detail) != unsafe.StringData(first.Detail) || second.Zxid != m.Zxid() {
+		t.Errorf("the second read returned %v at zxid %d, want the first one's detail at zxid %d", second, second.Zxid, m.Zxid())
+	}
+	put("/app", "text")
+	if err := read(); err != nil {
+		t.Errorf("after a repair, Read() = %v, want success", err)
 	}
 }

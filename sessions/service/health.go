@@ -33,7 +33,8 @@ func (s *Service) RequireAttached(consistency Consistency) error {
 	if _, err := s.reader.State(); err != nil { // There is no last state to offer, and this error says why.
 		return err
 	}
-	return &Error{Code: Behind, Detail: health.String() + "; use another member, or add consistency=local to read its last state"}
+	const advice = "; use another member" + httpAdvice + "you can add consistency=local to read its last state"
+	return &Error{Code: Behind, Detail: health.String() + advice}
 }
 
 // Sick returns a channel that is closed while this member is sick. Every request that waits for a change must then end, with
