@@ -14,6 +14,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
+	"holt/httpapi/apitest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
 	"holt/tests/testutil"
@@ -372,4 +373,24 @@ func TestWatchDocumentDoesNotReportALockAsANewVersion(t *testing.T) {
 	put(s, "/shop/a", "2")
 	w.awaitOutput(`{"a":1}` + "\n" + `{"a":2,"locks":{"job":""}}` + "\n")
 	w.interrupt()
+}
+
+// A member's advice names parameters of the HTTP API, for which the command has no flags.
+func TestWatchDocumentAdvisesNoFlagThatItLacks(t *testing.T) {
+	tier.Slow(t)
+	s := serve(t)
+	if _, messages := mustExit(t, cli.ExitUsage, "", "watch", "--document", "/app"); strings.Contains(messages, "format=") {
+		t.Errorf("for data that is not UTF-8, the watch printed %q, want no parameter", messages)
+	}
+	s.Node.LoseQuorum()
+	defer s.Node.Fail(apitest.Faults{})
+	w := start(t, "watch", "--document", "/app/x", "--timeout=1s")
+	testutil.Poller{Timeout: time.Minute}.Require(t, "the watch reports the outage", func() bool {
+		return strings.Contains(w.err.String(), "(still watching)")
+	})
+	w.cancel()
+	w.awaitExit()
+	if messages := w.err.String(); strings.Contains(messages, "consistency") {
+		t.Errorf("without a quorum, the watch printed %q, want no advice about the consistency", messages)
+	}
 }

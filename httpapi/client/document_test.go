@@ -58,3 +58,17 @@ func TestDocumentDecodesWholeNumbersThatFitIntoAnInteger(t *testing.T) {
 		}
 	}
 }
+
+// A member reads each of these texts as a boolean if it replaces one, so a struct must not reject it.
+func TestDocumentDecodesEveryWordForABoolean(t *testing.T) {
+	_, c := serve(t)
+	for text, want := range map[string]bool{"Off": false, "n\n": false, "disabled": false, `"false"`: false, "enable": true, "Y": true} {
+		if _, err := c.Put(t.Context(), "/debug", []byte(text), client.Precondition{}); err != nil {
+			t.Fatal(err)
+		}
+		config := struct{ Debug bool }{!want}
+		if _, err := c.Document(t.Context(), "/", &config, client.Local); err != nil || config.Debug != want {
+			t.Errorf("Document() decodes %q as %t, %v, want %t", text, config.Debug, err, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package document
 import (
 	"encoding/json"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -105,5 +106,22 @@ func TestParseErrorsQuoteNoValue(t *testing.T) {
 		if _, err := Parse([]byte("password: "+value), top, Options{}); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: Parse() = %v, want an error without the value", value, err)
 		}
+	}
+}
+
+// The fixture is the output of an export that stored no types, and quoted everything but booleans and small integers.
+func TestAnOldYAMLExportGetsItsTypesWithTextValues(t *testing.T) {
+	export, err := os.ReadFile("testdata/export-before-0.13.0.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = `{"db":{"host":"db.internal","port":5432},"debug":false,"offset":-5,"ratio":0.25,"regions":["eu","us"],"release":"1.10","tls":"off"}`
+	m := newMachine()
+	apply(t, m, "text "+string(export))
+	if got := readJSON(m); got != want {
+		t.Errorf("with values=text, the export gives %s, want %s", got, want)
+	}
+	if steps := mustPlan(t, m, string(export)).Steps; len(steps) > 0 {
+		t.Errorf("without that option, the export has the steps %+v against its origin, want none", steps)
 	}
 }

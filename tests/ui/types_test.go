@@ -119,7 +119,7 @@ func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	checkAppearance(p, "a change of the type")
 	p.Click("button", "Save as a string")
 	p.See(`blank "5"`)
-	edit("debug", "off", "this changes the type from boolean to string.")
+	edit("debug", "auto", "this changes the type from boolean to string.")
 	p.Press("Escape")
 	edit("none", "7", "this changes the type from null to number.")
 	p.Press("Enter")
@@ -141,7 +141,7 @@ func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	p.Go(s.URL + "/ui/#/tree/app/a/debug")
 	p.See("Type: boolean.")
 	p.Click("button", "Edit")
-	p.Fill("Data of /app/a/debug", "off")
+	p.Fill("Data of /app/a/debug", "auto")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").See("this changes the type from boolean to string.", "Save anyway")
 }
@@ -149,7 +149,7 @@ func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 func TestTheUIInfersTheSameValueTypesAsTheServer(t *testing.T) {
 	t.Parallel()
 	texts := []string{
-		"", "x", "true", "True", "tRUE", "off", "null", "0", "-0", "-0.5", "5", "5 ", "5\n", "010", "3.0", "1.10", "0.0001", "0.00001", "1e3", "1e999",
+		"", "x", "true", "True", "tRUE", "off", "null", "0", "-0", "-0.5", "5", "5 ", "5\n", "5\r\n", "5\n\n", "1.10\n", "0x1F\n", "0\n", "N", `"on"`, "Disabled\n", "1", "010", "3.0", "1.10", "0.0001", "0.00001", "1e3", "1e999",
 		"+1", ".5", "5.", "0x1F", "-0b11", "1_000", "3,5", "123456789012345", "1234567890123456", "9007199254740993", "0.1234567890123456789",
 		"[]", " [1, true]", "[1.50]", `["1.50\"2.0"]`, "[9007199254740993]", "[null]", `[{"a":1e3}]`, "[1", "{}",
 	}
@@ -178,6 +178,56 @@ func TestTheUIInfersTheSameValueTypesAsTheServer(t *testing.T) {
 	for i, value := range values {
 		if want := listing.Children[i].Type; got[i] != want {
 			t.Errorf("typeOf(%q) = %s, want %s", value, got[i], want)
+		}
+	}
+}
+
+// For each present value and each new text, the write that the editor plans gives the type that the editor has announced.
+func TestTheUIPredictsTheTypeAfterEachEdit(t *testing.T) {
+	t.Parallel()
+	type edit struct{ Data, Type, Text, To, Record string }
+	var edits []edit
+	for _, old := range [][2]string{
+		{"true", "inferred"}, {"off", "boolean"}, {"50", "inferred"}, {"1.0", "number"}, {"5\n", "number"}, {"1.10\n", "number"},
+		{"word", "inferred"}, {"word", "boolean"}, {"word", "number"}, {"1234", "string"}, {"[1]", "inferred"}, {"", "null"}, {"", "mapping"},
+	} {
+		for _, text := range []string{"false", "False", "off", "0", "0\n", "300", "300\n", "2.0", "1.10", "1.10\n", "[2]", "auto", ""} {
+			edits = append(edits, edit{Data: old[0], Type: old[1], Text: text})
+		}
+	}
+	s := site{Member: serve(t, nil), t: t}
+	write := func(op func(e edit) map[string]string) {
+		var ops []map[string]string
+		for i, e := range edits {
+			ops = append(ops, op(e))
+			ops[i]["path"] = fmt.Sprintf("/%04d", i)
+		}
+		body, _ := json.Marshal(map[string]any{"ops": ops})
+		s.send("POST", "/v1/txn", string(body))
+	}
+	write(func(e edit) map[string]string {
+		return map[string]string{"op": "create", "data": e.Data, "type": e.Type}
+	})
+	p := chromium.Open(t, s.URL+"/ui/#/locks", Options{})
+	encoded, _ := json.Marshal(edits)
+	edits = Eval[[]edit](p, `import(new URL("connection/types.js", document.baseURI)).then((m) => `+string(encoded)+`.map((e) => {
+		const { to, record } = m.planEdit({ data: e.Data, stat: { type: e.Type } }, e.Text)
+		return { ...e, To: to, Record: record }
+	}))`)
+	write(func(e edit) map[string]string {
+		op := map[string]string{"op": "set", "data": e.Text}
+		if e.Record != "" {
+			op["type"] = e.Record
+		}
+		return op
+	})
+	var listing struct{ Children []struct{ Type string } }
+	if err := json.Unmarshal([]byte(s.send("GET", "/v1/children?include=type", "")), &listing); err != nil {
+		t.Fatal(err)
+	}
+	for i, e := range edits {
+		if got := listing.Children[i].Type; got != e.To {
+			t.Errorf("the edit %+q gives the type %s, want %s", e, got, e.To)
 		}
 	}
 }
