@@ -375,17 +375,22 @@ func TestWatchDocumentDoesNotReportALockAsANewVersion(t *testing.T) {
 	w.interrupt()
 }
 
-// A member's advice names parameters of the HTTP API, for which the command has no flags.
-func TestWatchDocumentAdvisesNoFlagThatItLacks(t *testing.T) {
-	tier.Slow(t)
-	s := serve(t)
+// A member's advice names a parameter of the HTTP API, for which the command has no flag.
+func TestWatchDocumentDoesNotAdviseAFormat(t *testing.T) {
+	serve(t)
 	if _, messages := mustExit(t, cli.ExitUsage, "", "watch", "--document", "/app"); strings.Contains(messages, "format=") {
 		t.Errorf("for data that is not UTF-8, the watch printed %q, want no parameter", messages)
 	}
+}
+
+// The watch reports an outage only after a whole long poll.
+func TestWatchDocumentDoesNotAdviseAConsistency(t *testing.T) {
+	tier.Long(t)
+	s := serve(t)
 	s.Node.LoseQuorum()
 	defer s.Node.Fail(apitest.Faults{})
 	w := start(t, "watch", "--document", "/app/x", "--timeout=1s")
-	testutil.Poller{Timeout: time.Minute}.Require(t, "the watch reports the outage", func() bool {
+	testutil.Poller{Timeout: 2 * time.Minute, Interval: 100 * time.Millisecond}.Require(t, "the watch reports the outage", func() bool {
 		return strings.Contains(w.err.String(), "(still watching)")
 	})
 	w.cancel()
