@@ -9,6 +9,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // MaxACLBodyBytes bounds the JSON of an ACL. It allows for escaped IDs and field names.
@@ -178,7 +179,11 @@ func (a *API) getWhoAmI(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err
 	}
+	req.setOwnZxid()
 	access, err := req.accessParameter()
+	if err == nil && access == nil {
+		err = req.confirmIdentities()
+	}
 	if err != nil {
 		return err
 	}
@@ -188,4 +193,19 @@ func (a *API) getWhoAmI(req *request) error {
 	}
 	me.Identities = append(me.Identities, wire.Identity{Scheme: acl.World.String(), ID: acl.Anyone})
 	return req.writeValue(http.StatusOK, &me)
+}
+
+// confirmIdentities checks the caller's login against a linearizable state, if the request asks for one. Otherwise it reads no
+// state, so that a client can sign in to a member that has no quorum.
+func (req *request) confirmIdentities() error {
+	consistency, err := req.consistency()
+	if err != nil || consistency != service.Linearizable {
+		return err
+	}
+	v, err := req.readAt(consistency)
+	if err != nil {
+		return err
+	}
+	req.setZxid(v.Zxid)
+	return nil
 }

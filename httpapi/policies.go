@@ -101,12 +101,11 @@ func (req *request) changePolicy(op znode.Op) error {
 	return nil
 }
 
-// accessParameter returns the caller's permissions on the path in the query, or nil if the query has none. It also sets
-// the zxid of the response.
+// accessParameter returns the caller's permissions on the path in the query, or nil if the query has none. With a
+// path, it also sets the zxid of the response.
 func (req *request) accessParameter() (*wire.Access, error) {
 	path, given, err := req.pathParameter()
 	if err != nil || !given {
-		req.setOwnZxid()
 		return nil, err
 	}
 	v, err := req.read()
