@@ -1,6 +1,8 @@
 package process
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"io"
 	"net/http"
@@ -25,7 +27,7 @@ func codeBlock(t *testing.T, page, heading, language string) string {
 	return code
 }
 
-// The first page in docs/guides/browsers.md follows a document, and says so while its member is down.
+// The first page in docs/guides/browsers.md follows a document, says so while its member is down, and recovers from an error status.
 func TestTheBrowserGuidesPageShowsWhenItIsStale(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -43,7 +45,16 @@ func TestTheBrowserGuidesPageShowsWhenItIsStale(t *testing.T) {
 	p.awaitText(`{ "debug": false }`)
 	m.Kill()
 	p.awaitText(`{ "debug": false } This may be out of date.`)
+
+	// The error status of a member that requires a login makes the EventSource give up.
+	m.Env["HOLT_REQUIRE_LOGIN"] = "true"
+	m.Env["HOLT_SUPER"] = "root:" + base64.StdEncoding.EncodeToString(make([]byte, sha256.Size))
 	m.Start()
+	harness.Eventually(t, harness.SettleTime, "the stream is closed", func() bool {
+		return run[bool](p, `stream.readyState === EventSource.CLOSED`)
+	})
+	delete(m.Env, "HOLT_REQUIRE_LOGIN")
+	m.Restart()
 	p.awaitText(`{ "debug": false }`)
 }
 
