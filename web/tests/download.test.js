@@ -57,3 +57,15 @@ test("a download that is cut off saves nothing", async (t) => {
   assert.equal(await outcome, "unreachable")
   assert.deepEqual(saved, [])
 })
+
+test("a download by a link accepts stale data only while there is no leader", async (t) => {
+  const { app } = page(t, () => {})
+  const followed = []
+  const create = document.createElement
+  document.createElement = (tag) => Object.assign(create(tag), { click() { followed.push(this.attributes.href) } })
+  for (const leader of ["n1", ""]) {
+    app.live = { state: { leader } }
+    await download(app, "http://x/v1/znodes/a", "a")
+  }
+  assert.deepEqual(followed, ["http://x/v1/znodes/a", "http://x/v1/znodes/a?consistency=local"])
+})

@@ -13,6 +13,8 @@ import { stateSize } from "./quotas.js"
 import { age } from "../tree/znode/stat.js"
 
 const columns = ["Member", "State", "Role", "Address", "Disk free", "Snapshot", "Version", "Uptime"]
+const NO_LEADER = "There is no leader. Writes fail and sessions do not expire. " +
+  "Until a quorum returns, members serve only the reads that accept stale data, as this page's do."
 
 /** @param {Member} m */
 const role = (m) => (m.leader ? "leader" : m.observer ? "observer" : !m.voter ? "joining" : m.reachable ? "follower" : "voter")
@@ -26,7 +28,9 @@ function state(m) {
 /** Says why a cluster that awaits data serves no client. It returns "" for any other cluster. @param {Cluster} c */
 function awaitedData(c) {
   if (!c.awaiting_data) return ""
-  const advice = c.awaiting_init ? "If it is new, run 'holt cluster init' once all members are running." : "Unless other members have the data, it needs a restore, an import or its seed."
+  const advice = c.awaiting_init
+    ? "If it is new, run 'holt cluster init' once all members are running."
+    : "Unless other members have the data, it needs a restore, an import or its seed."
   return `The cluster is awaiting data, and serves no client. ${advice}`
 }
 
@@ -74,7 +78,7 @@ export function membersCard(app, onChange) {
     const problem = [degradation(c.members, true), awaitedData(c)].filter(Boolean).join(" ")
     summary.className = `verdict ${!c.leader ? "critical" : problem ? "warning" : "healthy"}`
     fill(summary, c.leader ? problem || `All members are healthy. ${faultTolerance(c.members)}`
-      : lineageProblem(c.members) || "There is no leader. Writes fail and sessions do not expire. Reads work, but may be stale.")
+      : lineageProblem(c.members) || NO_LEADER)
     fill(footer, c.leader && h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}.`), stateSize(c))
   })
   return { element: card("Members", { actions: backup }, element), now }

@@ -19,7 +19,12 @@ export function saveBlob(blob, name) {
  * @param {App} app @param {string} url @param {string} name */
 export async function download(app, url, name) {
   const needsLogin = app.api.login || app.live.state.name === "signed_out" // a link would raise the browser's password prompt
-  if (!needsLogin && !app.api.previousServers.length) return h("a", { href: url, download: name }).click()
+  if (!needsLogin && !app.api.previousServers.length) {
+    const href = new URL(url)
+    // A link cannot send the header with which the page's other reads accept stale data.
+    if (!app.live.state.leader) href.searchParams.set("consistency", "local")
+    return h("a", { href: String(href), download: name }).click()
+  }
   const stalled = new AbortController()
   const startTimer = () => setTimeout(() => stalled.abort(), STALL_TIMEOUT)
   let timer = startTimer()
