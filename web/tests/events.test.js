@@ -138,3 +138,21 @@ test("a failed read of the history is reported, and retried if the server was un
     }
   }
 })
+
+test("the event log shows an event that waited during a pause with the time of its arrival", () => {
+  const live = stream()
+  const log = new EventLog(live)
+  log.follow("/")
+  live.emit({ kind: "events", zxid: 8, events: [event("/a")], seen: 1000 })
+  live.emit({ kind: "reset", zxid: 9, reason: "lagged", seen: 2000 })
+  assert.deepEqual(log.lines.map((l) => l.seen), [1000, 2000])
+})
+
+test("the event log reports no gap when its member gets its first state, and reads the past up to that state", () => {
+  const live = stream()
+  const log = new EventLog(live)
+  log.follow("/")
+  live.emit({ kind: "reset", zxid: 90, reason: "started" })
+  assert.deepEqual(log.lines, [])
+  assert.equal(log.pastRequest?.zxid, 90)
+})

@@ -9,7 +9,7 @@ import { Connection, Streams } from "./fake-streams.js"
 const members = ["a", "b", "c"].map((id) => ({ id, url: `http://${id}/` }))
 
 /** Opens a tab at each of the named members of a fake cluster. The page's own address is that of a. */
-async function openTabs(t, names, { hidden = false } = {}) {
+async function openTabs(t, names, { hidden = false, identities } = {}) {
   const time = new Streams(t)
   const faults = {} // by member: "stopped", "frozen", "leaderless" or the status of its responses
   const streams = []
@@ -26,6 +26,7 @@ async function openTabs(t, names, { hidden = false } = {}) {
     if (pathname === "/readyz") probes.push(headers)
     if (faults[host] === "frozen") await new Promise((_, reject) => signal.addEventListener("abort", reject))
     if (faults[host] === "stopped") throw new Error("connection refused")
+    if (pathname === "/v1/whoami") return Response.json({ identities })
     if (faults[host] === "leaderless") {
       const status = pathname === "/v1/cluster" ? 200 : 503
       return Response.json({ leader: "", members }, { status, headers: { "Holt-Zxid": "0" } })
@@ -45,6 +46,7 @@ async function openTabs(t, names, { hidden = false } = {}) {
     const api = new Api(`http://${name}`)
     api.login = "Basic secret"
     const live = new Live(api, port2)
+    live.usesCertificate = identities !== undefined
     t.after(() => {
       port1.close()
       live.close()
@@ -145,3 +147,16 @@ test("findReplacement prefers a ready member, and falls back to the page's own a
   faults.c = "stopped"
   assert.equal(await findReplacement("http://b", ["http://c"]), "http://a")
 })
+
+// identities are those that the other members see.
+for (const [browser, identities, want] of [
+  ["presents it to other members, and fails over", [{ scheme: "x509", id: "CN=ann" }], ["b", "b live"]],
+  ["withholds it from other members, and stays", [{ scheme: "world", id: "anyone" }], ["", "a offline"]],
+]) {
+  test(`a tab whose login is a certificate finds that the browser ${browser}`, async (t) => {
+    const { time, fail, summary } = await openTabs(t, ["a"], { identities })
+    fail("a", "stopped")
+    await time.advance(15000)
+    assert.deepEqual(summary(), want)
+  })
+}

@@ -1,7 +1,7 @@
 // Finds a member to take the place of one that has failed. Each tab uses it for its requests, and the hub for the
 // shared stream.
 
-import { asksForLogin, loginHeaders } from "./login.js"
+import { asksForLogin, certificateSubject, loginHeaders } from "./login.js"
 import { serverUrl } from "./path.js"
 
 const PROBE_TIMEOUT = 3000 // ms
@@ -27,6 +27,23 @@ export async function probe(server) {
     return response.ok ? "ready" : "unready"
   } catch {
     return "silent"
+  }
+}
+
+/** Reports whether a member receives a client certificate with the page's requests. It returns undefined if the member does not say.
+ * @param {string} server */
+export async function presentsCertificate(server) {
+  try {
+    const response = await fetch(server + "/v1/whoami", {
+      headers: loginHeaders(""),
+      signal: AbortSignal.timeout(PROBE_TIMEOUT),
+      cache: "no-store",
+      redirect: "error",
+    })
+    if (response.status === 401) return false
+    return response.ok ? certificateSubject(await response.json()) !== "" : undefined
+  } catch {
+    return undefined
   }
 }
 

@@ -88,12 +88,13 @@ function detail(app, owner, ended, close) {
   }) }, "Kill…")
   async function read() {
     const s = await (await app.api.request("GET", url)).json()
+    if (app.live.mayAdminister === null) await app.live.checkHealth().catch(() => {}) // The header reports a failure.
     return { ...s, roleOf: await lockRoles(app.api, s.ephemerals) }
   }
   const { element, now } = poll(POLL_MS, read, (/** @type {SessionDetail & SessionRow} */ s, body) => {
     if (!last) fill(body, facts, connection, h("div", { class: "pair" }, held.element, awaited.element, ephemerals.element, watches.element))
     last = s
-    button.hidden = app.readOnly()
+    button.hidden = app.readOnly() || app.live.mayAdminister === false
     const left = h("strong")
     countdown(left, s.expires_in_ms)
     patch(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], s.user && ["User ", pathText(s.user), ". "], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")

@@ -2,7 +2,7 @@
 
 import { fill, h } from "../widgets/dom.js"
 import { page } from "../widgets/layout.js"
-import { userOf, verifiedUser } from "../connection/login.js"
+import { certificateSubject, userOf, verifiedUser } from "../connection/login.js"
 import { visible } from "../connection/path.js"
 
 /** Creates the header button that shows the user and opens the login dialog. @param {App} app */
@@ -13,16 +13,24 @@ export function loginButton(app) {
     button.textContent = visible(user) || "Sign in"
     button.title = app.api.login ? "Show your identity, or sign out" : user ? "Show your identity" : "Not signed in"
   }
+  /** Returns the name under which the server knows a page that sends no login. */
+  async function identify() {
+    const caller = /** @type {WhoAmI} */ (await app.api.get("/v1/whoami"))
+    const user = verifiedUser(caller), subject = certificateSubject(caller)
+    app.live.usesCertificate = !app.api.login && !user && subject !== ""
+    return user || subject
+  }
   async function draw() {
     const { login } = app.api
     show(userOf(login))
     if (login) {
+      app.live.usesCertificate = false
       const isVerified = await app.api.get("/v1/whoami").then(verifiedUser, () => true)
       if (!isVerified && login === app.api.login) button.append(h("small", null, " (unverified)"))
       return
     }
     // A proxy or the browser may add a login of its own.
-    app.identified = app.api.get("/v1/whoami").then(verifiedUser, () => "")
+    app.identified = identify().catch(() => "")
     app.externalUser = await app.identified
     if (!app.api.login) show(app.externalUser)
   }
