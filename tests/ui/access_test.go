@@ -104,6 +104,12 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	d = p.Within("dialog", "Policy")
 	d.Fill("Path", "/teams/pay")
 	d.Choose("Identity", "Group")
+	d.Fill("Identity ID", "pay, oncall")
+	p.Answer(false)
+	d.Click("button", "Add")
+	if asked := p.Asked(1); !strings.Contains(asked[0], "the name of one group") {
+		t.Errorf("the question is %q, want one about the list of names", asked[0])
+	}
 	d.Fill("Identity ID", "pay")
 	d.Click("button", "Save")
 	d.See("Click Add to include this identity")
@@ -112,6 +118,7 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	p.AxeInBoth("a new policy")
 	d.Click("button", "Save")
 	p.Within("table", "Policies").See("/teams/pay", "Group pay ra")
+	p.See("There is no policy at /")
 	expect("", "", http.StatusForbidden)
 	expect("ann", "secret-of-ann", http.StatusOK)
 	p.AxeInBoth("the Access view")
@@ -128,7 +135,7 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	p.Press("Enter") // This must not create a second token.
 	p.Answer(true)   // The token has not been copied.
 	d.Click("button", "Close")
-	p.Asked(1)
+	p.Asked(2)
 	p.Within("table", "Users").See("set 1")
 	p.Click("button", "Tokens of ann")
 	d.Find("button", "Revoke deploy")
@@ -139,6 +146,12 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	d.Click("button", "Revoke deploy")
 	d.See("This user has no tokens.")
 	expect("ann", token, http.StatusUnauthorized)
+	d.Fill("Token name", "mistake")
+	d.Click("button", "Create token")
+	d.Find("textbox", "New token mistake")
+	p.Answer(true)
+	d.Click("button", "Revoke mistake")
+	d.Gone("textbox", "New token mistake")
 	d.Click("button", "Close")
 	p.Within("table", "Users").See("set 0")
 
@@ -321,4 +334,32 @@ func TestThePolicyDialogAsksBeforeItDiscardsEdits(t *testing.T) {
 		p.Gone("dialog", "Policy")
 		p.Asked(1)
 	}
+}
+
+// A superuser is asked before leaving that group, and is then no longer offered to kill a session.
+func TestASuperuserLeavesItsGroup(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	send(t, m, "root", "PUT", "/v1/users/ann", `{"password":"secret-of-ann","groups":["superusers"]}`)
+	session := m.URL + "/ui/#/sessions/" + holdEphemerals(t, m, "/up/one").Owner
+	p := chromium.Open(t, session, Options{})
+	p.See("1 ephemeral znode")
+	p.NotSee("Kill…")
+	signInAs(p, "ann")
+	p.Find("button", "Kill…")
+
+	p.Go(m.URL + "/ui/#/access")
+	p.Click("button", "Edit user ann")
+	d := p.Within("dialog", "Edit a user")
+	d.Fill("Groups", "pay")
+	p.Answer(false)
+	d.Click("button", "Save")
+	d.See("Not saved: your account would leave the group superusers.")
+	p.Answer(true)
+	d.Click("button", "Save")
+	p.See("User ann was saved.", "Only a superuser can list")
+	p.Go(session)
+	p.See("1 ephemeral znode")
+	p.NotSee("Kill…")
 }

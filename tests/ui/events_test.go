@@ -136,3 +136,21 @@ func TestEventsOpenEmptyWithoutAHistory(t *testing.T) {
 	p.See("Created /new value")
 	p.NotSee("/old", "history")
 }
+
+// The URL names the followed path again when the user returns to the view, so that a reload keeps it.
+func TestEventsKeepTheFollowedPathInTheURL(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/app", "")
+	p := chromium.Open(t, m.URL+"/ui/#/events?path=/app", Options{})
+	p.See("Following /app", "Live")
+	put(t, m, "/app/one", "")
+	p.See("1 event,")
+	p.Click("link", "Locks")
+	p.NotSee("Following /app")
+	p.Click("link", "Events")
+	p.Until("the URL names the path", `decodeURIComponent(location.hash).endsWith("path=/app")`)
+	p.Go(m.URL + "/ui/#/events?path=/other")
+	p.See("Now following /other", "1 event, 0 matching.") // The note is not an event.
+}

@@ -25,7 +25,6 @@ func TestTwoTabsStayLiveThroughARollingRestart(t *testing.T) {
 	home := site{Member: c.Members[0], t: t, user: "root"}
 	home.put("/app/mode", "initial")
 	first := home.open("/app", Options{})
-	const knowsMembers = `performance.getEntriesByType("resource").some((r) => r.name.includes("/v1/diagnosis"))`
 	first.Until("the first tab knows the members", knowsMembers)
 	second := first.Tab(first.URL(), Options{})
 	signInAs(second, "root")
@@ -87,21 +86,91 @@ func TestAQuorumIsLost(t *testing.T) {
 	d.See("The cluster has no leader, so writes are unavailable.")
 }
 
-// The page is loaded from a member that already refuses plain reads. It shows that member's last tree, and says that it may be old.
-func TestThePageStartsWithoutAQuorum(t *testing.T) {
+// A member that refuses plain reads still shows its last tree, which the page marks as possibly old. That holds for pages that are
+// open and for those that are loaded during the outage, with and without an account.
+func TestThePageShowsTheTreeWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	c := bin.NewCluster(t, 3, nil).Start()
+	c := startClusterWithAnn(t)
 	at := c.Members[0]
 	put(t, at, "/app/one", "before")
+	put(t, at, "/unopened/two", "first read in the outage")
+	openPages := func() []*Page {
+		url := at.URL + "/ui/#/tree/app/one?open=/app"
+		pages := []*Page{chromium.Open(t, url, Options{}), chromium.Open(t, url, Options{})}
+		signInAs(pages[1], "ann")
+		return pages
+	}
+	early := openPages()
+	for _, p := range early {
+		p.See("before", "Live")
+	}
 	for _, m := range c.Members[1:] {
 		m.Kill()
 	}
 	harness.Eventually(t, Patience, "the member refuses a plain read", func() bool {
 		return at.Status("/v1/znodes/app") == http.StatusServiceUnavailable
 	})
-	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
-	p.Find("treeitem", "one")
-	p.See("before", "No leader: read-only", "this may be out of date")
+	for _, p := range append(early, openPages()...) {
+		p.Find("treeitem", "one")
+		p.See("before", "No leader: read-only", "this may be out of date")
+		p.Go(at.URL + "/ui/#/tree/unopened")
+		p.See("first read in the outage", "this may be out of date")
+	}
+	early[0].Click("button", "More actions")
+	early[0].Click("menuitem", "Export")
+	if got := string(early[0].Downloaded(".ndjson")); !strings.Contains(got, "first read in the outage") {
+		t.Errorf("the export is %s, want the member's last data", got)
+	}
+}
+
+// startClusterWithAnn starts three members with the superuser root and the account ann. They do not require a login.
+func startClusterWithAnn(t *testing.T) *harness.Cluster {
+	t.Helper()
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest()}).Start()
+	harness.Eventually(t, Patience, "the account is created", func() bool {
+		status, _ := request(t, c.Members[0], "root", "secret-of-root", "PUT", "/v1/users/ann", `{"password":"secret-of-ann"}`)
+		return status < http.StatusMultipleChoices
+	})
+	return c
+}
+
+// All members stop, and one starts before the others. Events reports no wipe, and lists no old change as a live one, neither in a
+// tab that was open nor in one that is loaded from the waiting member. The tabs of a user share a stream.
+func TestEventsReplayNothingAfterARestartOfAllMembers(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startClusterWithAnn(t)
+	at := c.Members[0]
+	put(t, at, "/app/old", "x")
+	url := at.URL + "/ui/#/events?path=/app"
+	anonymous, ann := chromium.Open(t, url, Options{}), chromium.Open(t, url, Options{})
+	signInAs(ann, "ann")
+	for _, p := range []*Page{anonymous, ann} {
+		p.See("0 events, 2 earlier changes.")
+		p.Within("banner", "").See("Live")
+	}
+	for _, m := range c.Members {
+		m.Kill()
+	}
+	at.Start().Listening()
+	late := anonymous.Tab(url, Options{})
+	late.See("Starting to follow /app")
+	harness.Eventually(t, Patience, "the member has refused a stream", func() bool {
+		return at.Sum(`holt_http_requests_total\{.*(?:"503".*watch|watch.*"503").*\}`) > 0
+	})
+	for _, m := range c.Members[1:] {
+		m.Start()
+	}
+	pages := []*Page{anonymous, ann, late}
+	for _, p := range pages {
+		p.See("Following /app")
+		p.Within("banner", "").See("Live")
+	}
+	put(t, at.Ready(), "/app/new", "x")
+	for _, p := range pages {
+		p.See("Created /app/new", "1 event, 2 earlier changes.")
+		p.NotSee("may be missing")
+	}
 }
 
 // A large directory is emptied, deleted and recreated while it is expanded and scrolled. The tree then shows only its

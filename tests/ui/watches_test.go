@@ -70,3 +70,24 @@ func TestOpenStreamsAreListed(t *testing.T) {
 	stream.Body.Close()
 	p.See("0 streams cover this path.")
 }
+
+// A team member is told why the streams of other teams are not listed.
+func TestStreamsOfOtherTeamsAreOnlyCounted(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := securedSite(t)
+	req, err := http.NewRequestWithContext(t.Context(), "GET", s.URL+"/v1/watch/payroll", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.SetBasicAuth("root", "secret-of-root")
+	stream, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Body.Close()
+	p := s.open("/app", Options{})
+	p.Go(s.URL + "/ui/#/watches")
+	p.See("You have no permission to see")
+	p.NotSee("payroll")
+}

@@ -31,6 +31,7 @@ var (
 	navigate       = driverCommand{"Navigate", "/url"}
 	executeScript  = driverCommand{"ExecuteScript", "/execute/sync"}
 	performActions = driverCommand{"PerformActions", "/actions"}
+	setContext     = driverCommand{name: "Marionette:SetContext"} // Only Firefox has it.
 )
 
 // webDriver runs a command in a browser and returns its value.
@@ -72,6 +73,7 @@ func startFirefox(t *testing.T) webDriver {
 		"network.proxy.allow_bypass": false, "network.proxy.failover_direct": false,
 		"network.proxy.http": "127.0.0.1", "network.proxy.http_port": sinkPort,
 		"network.proxy.ssl": "127.0.0.1", "network.proxy.ssl_port": sinkPort,
+		"security.default_personal_cert": "Select Automatically",
 	}) {
 		preferences = fmt.Appendf(preferences, "user_pref(%q, %s);\n", name, quote(value))
 	}
@@ -79,7 +81,8 @@ func startFirefox(t *testing.T) webDriver {
 	if err := os.WriteFile(filepath.Join(profile, "user.js"), preferences, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startProgram(t, nil, "firefox-esr", "--headless", "--marionette", "--no-remote", "--profile", profile)
+	env := []string{"MOZ_REMOTE_ALLOW_SYSTEM_ACCESS=1"} // for installCertificates
+	startProgram(t, env, "firefox-esr", "--headless", "--marionette", "--no-remote", "--profile", profile)
 	var conn net.Conn
 	harness.Eventually(t, 2*Patience, "Firefox listens", func() bool {
 		port, err := os.ReadFile(filepath.Join(profile, "MarionetteActivePort"))
@@ -120,7 +123,11 @@ func (m *marionette) read(message any) error {
 
 func (m *marionette) run(command driverCommand, params object) (any, error) {
 	m.lastID++
-	message := quote([]any{0, m.lastID, "WebDriver:" + command.name, params})
+	name := command.name
+	if command != setContext {
+		name = "WebDriver:" + name
+	}
+	message := quote([]any{0, m.lastID, name, params})
 	if _, err := fmt.Fprintf(m.conn, "%d:%s", len(message), message); err != nil {
 		return nil, err
 	}
