@@ -150,7 +150,7 @@ func holderWithoutReadWarns(d *driver, root grantor, path string) {
 	if n := strings.Count(d.log.String(), unreadableHold); n != 1 {
 		d.t.Errorf("the client warned %d times, want once", n)
 	}
-	root.deleteHolder(locks[0]) // This also shows that the holder's probes have released nothing.
+	root.deleteHolder(locks[len(locks)-1]) // This also shows that the holder's probes have released nothing.
 	d.await("lost", 1)
 }
 
