@@ -78,7 +78,7 @@ func useLock(ctx context.Context, c *api.ClientWithResponses) error {
 		if err != nil || session.JSON201 == nil {
 			return nil, fmt.Errorf("opening a session: %v, %+v", err, session)
 		}
-		params := &api.PostLockParams{HoltSession: session.JSON201.Id}
+		params := &api.PostLockParams{HoltSession: &session.JSON201.Id}
 		return c.PostLockWithBodyWithResponse(ctx, "app/lock", params, "application/octet-stream", http.NoBody)
 	}
 	if free, err := lock(); err != nil || free.JSON200 == nil {
