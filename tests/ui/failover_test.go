@@ -80,8 +80,8 @@ const holdNextWrite = `((isApplied) => {
 	return true
 })`
 
-// The page's member is the leader, and dies in the middle of a move, and again in the middle of an undo. Each is applied whole and
-// once, and the page says so.
+// The page's member is the leader, and dies in the middle of a move, and again in the middle of an undo. Each is applied atomically
+// and once, and the page says so.
 func TestAFailoverDuringAMoveAndAnUndoInChromiumAndOtherBrowsers(t *testing.T) {
 	tier.Long(t)
 	for name, start := range map[string]func(*testing.T) anyBrowser{

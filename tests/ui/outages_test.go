@@ -94,13 +94,18 @@ func TestThePageShowsTheTreeWithoutAQuorum(t *testing.T) {
 	at := c.Members[0]
 	put(t, at, "/app/one", "before")
 	put(t, at, "/unopened/two", "first read in the outage")
-	openPages := func() []*Page {
-		url := at.URL + "/ui/#/tree/app/one?open=/app"
-		pages := []*Page{chromium.Open(t, url, Options{}), chromium.Open(t, url, Options{})}
-		signInAs(pages[1], "ann")
+	openPages := func(users []string) (pages []*Page) {
+		for _, user := range users {
+			p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
+			if user != "" {
+				signInAs(p, user)
+			}
+			pages = append(pages, p)
+		}
 		return pages
 	}
-	early := openPages()
+	both := []string{"", "ann"}
+	early := openPages(harness.Size(both[:1], both))
 	for _, p := range early {
 		p.See("before", "Live")
 	}
@@ -110,7 +115,8 @@ func TestThePageShowsTheTreeWithoutAQuorum(t *testing.T) {
 	harness.Eventually(t, Patience, "the member refuses a plain read", func() bool {
 		return at.Status("/v1/znodes/app") == http.StatusServiceUnavailable
 	})
-	for _, p := range append(early, openPages()...) {
+	late := openPages(harness.Size(both[1:], both))
+	for _, p := range append(late, early...) {
 		p.Find("treeitem", "one")
 		p.See("before", "No leader: read-only", "this may be out of date")
 		p.Go(at.URL + "/ui/#/tree/unopened")

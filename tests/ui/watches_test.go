@@ -71,7 +71,7 @@ func TestOpenStreamsAreListed(t *testing.T) {
 	p.See("0 streams cover this path.")
 }
 
-// A team member is told why the streams of other teams are not listed.
+// The view says that it omits the streams of other teams for lack of a permission.
 func TestStreamsOfOtherTeamsAreOnlyCounted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
