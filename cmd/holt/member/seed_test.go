@@ -51,7 +51,7 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 		want                  znode.Type
 		wantAdvice            int
 	}{
-		{"", "", "/text/html", znode.NoType, 4},
+		{"", "", "/text/html", znode.StringType, 2},
 		{"text", "split", "/text/html", znode.NoType, 0},
 		{"typed", "escape", "/text%2Fhtml", znode.StringType, 0},
 	} {
