@@ -4,17 +4,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"holt/raftfsm/certs"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"
@@ -150,14 +147,11 @@ func TestAJourneyInOtherBrowsers(t *testing.T) {
 // others instead of failing over as an anonymous caller. Chromium's headless shell cannot present a certificate.
 func TestALoginByCertificateInOtherBrowsers(t *testing.T) {
 	tier.Long(t)
-	ca, err := certs.NewAuthority("test", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := startTLSCluster(t, ca)
+	dir := t.TempDir()
+	c := startTLSCluster(t, dir)
 	first, other := c.Members[0], c.Members[1]
 	v := visitor{t, startFirefox(t)}
-	v.installCertificates(ca)
+	v.installCertificates(dir)
 	put(t, other, "/app/mode", "slow")
 
 	v.open(first.URL + "/ui/#/tree/app")
@@ -180,82 +174,63 @@ func TestALoginByCertificateInOtherBrowsers(t *testing.T) {
 	v.see("fast")
 }
 
-// annsCertificate returns a client certificate for CN=ann and its key, in PEM.
-func annsCertificate(t *testing.T, ca *certs.Authority) (cert, key []byte) {
+// startTLSCluster starts three members that serve HTTPS, and whose only logins are client certificates. It writes the files of their
+// CA and of the client ann to dir.
+func startTLSCluster(t *testing.T, dir string) *harness.Cluster {
 	t.Helper()
-	cert, key, err := ca.IssueClient(certs.For{Name: "ann", Life: time.Hour})
-	if err != nil {
-		t.Fatal(err)
+	caFile := filepath.Join(dir, "ca.crt")
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_CA": caFile, "HOLT_TLS_CLIENT_CA": caFile, "HOLT_REQUIRE_LOGIN": "true"})
+	args := []string{"certs", "--client=ann", dir}
+	for _, m := range c.Members {
+		host, _, _ := net.SplitHostPort(m.HTTPAddr)
+		args = append(args, m.Name+"="+host)
 	}
-	return cert, key
-}
-
-func authorityPEM(t *testing.T, ca *certs.Authority) []byte {
-	t.Helper()
-	cert, _, err := ca.PEM()
-	if err != nil {
-		t.Fatal(err)
+	if out, err := bin.Command(t.Context(), args...).CombinedOutput(); err != nil {
+		t.Fatalf("holt certs failed: %v: %s", err, out)
 	}
-	return cert
-}
-
-// tempFile writes a file that lasts until the test ends, and returns its path.
-func tempFile(t *testing.T, content []byte) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// startTLSCluster starts three members that serve HTTPS, and whose only logins are the client certificates of the CA.
-func startTLSCluster(t *testing.T, ca *certs.Authority) *harness.Cluster {
-	t.Helper()
-	pair, err := tls.X509KeyPair(annsCertificate(t, ca))
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "ann.crt"), filepath.Join(dir, "ann.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authorityPEM(t, ca))
-	caFile := tempFile(t, authorityPEM(t, ca))
-	c := bin.NewCluster(t, 3, harness.Env{"HOLT_CA": caFile, "HOLT_TLS_CLIENT_CA": caFile, "HOLT_REQUIRE_LOGIN": "true"})
+	roots.AddCert(readAuthority(t, dir))
 	for _, m := range c.Members {
-		host, _, _ := net.SplitHostPort(m.HTTPAddr)
-		cert, key, err := ca.IssueMember(certs.For{Name: m.Name, Hosts: []string{host}, Life: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
 		m.URL = "https://" + m.HTTPAddr
 		m.TLS = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
 		m.Env["HOLT_CLUSTER"] = strings.ReplaceAll(m.Env["HOLT_CLUSTER"], "http://", "https://")
-		m.Env["HOLT_TLS_CERT"] = tempFile(t, cert)
-		m.Env["HOLT_TLS_KEY"] = tempFile(t, key)
+		m.Env["HOLT_TLS_CERT"] = filepath.Join(dir, m.Name+".crt")
+		m.Env["HOLT_TLS_KEY"] = filepath.Join(dir, m.Name+".key")
 	}
 	return c.Start()
 }
 
-// installCertificates makes Firefox trust the CA and present ann's certificate, as its dialog for certificates does.
-func (v visitor) installCertificates(ca *certs.Authority) {
+func readAuthority(t *testing.T, dir string) *x509.Certificate {
+	t.Helper()
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pair.Leaf
+}
+
+// installCertificates makes Firefox trust the CA in dir and present ann's certificate, as its dialog for certificates does.
+func (v visitor) installCertificates(dir string) {
 	v.t.Helper()
 	needs.Program(v.t, "openssl")
-	cert, key := annsCertificate(v.t, ca)
-	bundle := filepath.Join(v.t.TempDir(), "ann.p12")
-	export := exec.Command("openssl", "pkcs12", "-export", "-passout", "pass:secret", "-out", bundle,
-		"-in", tempFile(v.t, cert), "-inkey", tempFile(v.t, key))
+	export := exec.Command("openssl", "pkcs12", "-export", "-passout", "pass:secret", "-in", "ann.crt", "-inkey", "ann.key", "-out", "ann.p12")
+	export.Dir = dir
 	if out, err := export.CombinedOutput(); err != nil {
 		v.t.Fatalf("openssl failed: %v: %s", err, out)
 	}
-	authority, _ := pem.Decode(authorityPEM(v.t, ca))
 	const script = `
 		const store = Cc["@mozilla.org/security/x509certdb;1"].getService(Ci.nsIX509CertDB)
 		store.addCertFromBase64(arguments[0], "C,,")
 		const file = Cc["@mozilla.org/file/local;1"].createInstance(Ci.nsIFile)
 		file.initWithPath(arguments[1])
 		return store.importPKCS12File(file, "secret")`
+	args := []any{base64.StdEncoding.EncodeToString(readAuthority(v.t, dir).Raw), filepath.Join(dir, "ann.p12")}
 	v.run(setContext, object{"value": "chrome"})
-	status := v.run(executeScript, object{"script": script, "args": []any{base64.StdEncoding.EncodeToString(authority.Bytes), bundle}})
-	if status != 0.0 {
+	if status := v.run(executeScript, object{"script": script, "args": args}); status != 0.0 {
 		v.t.Fatalf("the import of the certificate has the status %v, want 0", status)
 	}
 	v.run(setContext, object{"value": "content"})
