@@ -28,7 +28,7 @@ export interface PutDocumentOptions extends AclOptions, WriteOptions {
   dryRun?: boolean;
   /** Stores a list as JSON in one znode, or as the children 0, 1 and so on. */
   lists?: "json" | "children";
-  /** With "typed", a string such as "1234" stays a string. Use "text" to write back a document that was read as text. */
+  /** With "typed", a string such as "1234" even replaces a number. Use "text" to write back a document that was read as text. */
   values?: "typed" | "text";
   /** Stores a key such as "text/html" as several levels, or as one znode. Reads need "escape" too. */
   slashes?: "split" | "escape";
