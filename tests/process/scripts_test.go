@@ -755,7 +755,7 @@ func testLockScripts(t *testing.T, tools scriptTools) {
 
 	holder := r.start("steps.sh", "echo step; until [ -e continue ]; do sleep 0.2; done")
 	holder.awaitOutput("step")
-	r.start("try.sh", "exit 7").wantExit(1, "the lock is busy")
+	r.start("try.sh", "exit 7").wantExit(1, "the lock is not free")
 	wantEntries(1)
 	r.expire(r.children("/backup")[0])
 	r.write("continue", "")
