@@ -189,6 +189,7 @@ func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			for step := range 200 {
 				wakesPolls := r.changeRandomly(random)
+				time.Sleep(time.Second / 10) // A poll pauses after a change that did not end it.
 				for _, f := range followers {
 					want := r.list(f.user, f.query, "")
 					require := func(kind string, got *listingCall) {
