@@ -229,6 +229,8 @@ func TestGainingAccessResetsAStream(t *testing.T) {
 // A stream gets a reset when a descendant becomes unreadable, even if the znode is gone by the time that the stream looks.
 func TestLosingADescendantResetsAStream(t *testing.T) {
 	const resumed, reset = subtreeOfA + "&since=MARK", "open; reset access; open"
+	// These steps cause more events than a member searches for an earlier ACL.
+	manyEvents := strings.Repeat("put /b/1/2/3/4/5/6/7/8/9; delete /b; ", 40)
 	scenarios := []streamScenario{
 		{"ACL", subtreeOfA, "connect; acl /a/x ann; put /a/x; put /a/z", reset + "; Created /a/z"},
 		{"policy", subtreeOfA, "connect; policy /a/x ann; heartbeat", reset},
@@ -237,7 +239,8 @@ func TestLosingADescendantResetsAStream(t *testing.T) {
 		{"ACL and end of the session at once", resumed, "ephemeral /a/e; mark; acl /a/e ann; expire; connect", reset},
 		{"deletion and a protected successor at once", resumed, "mark; delete /a/x; put /a/x?acl=world:anyone:a; connect", reset},
 		{"ACLs of a child and its parent at once", resumed, "put /a/x/y; mark; acl /a/x/y ann; acl /a/x ann; connect", reset},
-		{"ACL of an old ephemeral", resumed, "ephemeral /a/e; " + strings.Repeat("put /b; ", 600) + "mark; acl /a/e ann; expire; connect", reset},
+		{"ACL of an old ephemeral", resumed, "ephemeral /a/e; " + manyEvents + "mark; acl /a/e ann; expire; connect", reset},
+		{"old ephemeral that returns", subtreeOfA, "ephemeral /a/e; acl /a/e ann; " + manyEvents + "connect; acl /a/e anyone", reset},
 		{"ephemerals that return", resumed,
 			"ephemeral /a/e; ephemeral /a/f; acl /a/e ann; acl /a/f ann; mark; connect; acl /a/e anyone; acl /a/f anyone",
 			reset + "; reset access; open"},
@@ -246,6 +249,11 @@ func TestLosingADescendantResetsAStream(t *testing.T) {
 		{"plain watch", "/v1/watch/a", "connect; acl /a/x ann", "open"},
 		{"hidden ephemeral", subtreeOfA, "ephemeral /a/e; acl /a/e ann; connect; acl /a/e bob; expire", "open"},
 		{"ephemeral that stays readable", subtreeOfA, "ephemeral /a/e; connect; acl /a/e anyone", "open"},
+		{"hidden ephemeral on a busy member", subtreeOfA, manyEvents + "ephemeral /a/e; acl /a/e ann; connect; acl /a/e bob", "open"},
+		{"readable ephemeral on a busy member", subtreeOfA, manyEvents + "ephemeral /a/e; acl /a/e anyone; connect; acl /a/e anyone", "open"},
+		{"old ephemeral that stays readable", subtreeOfA, "ephemeral /a/e; " + manyEvents + "connect; acl /a/e anyone", "open"},
+		{"ephemeral that was hidden a while ago", subtreeOfA,
+			"ephemeral /a/e; " + strings.Repeat("put /b; ", 40) + "acl /a/e ann; " + strings.Repeat("put /b; ", 40) + "connect; acl /a/e bob", "open"},
 		{"child of a hidden znode", subtreeOfA, "put /a/x/y; acl /a/x ann; connect; acl /a/x/y ann", "open"},
 		{"ACL under a policy", subtreeOfA, "policy /a/x ann; connect; acl /a/x ann; heartbeat", "open"},
 		{"successor of a hidden znode", resumed, "acl /a/x ann; mark; delete /a/x; put /a/x?acl=world:anyone:a; connect", "open"},
