@@ -53,6 +53,28 @@ func (v View) Require(path znode.Path, p acl.Perms) error {
 	return nil
 }
 
+// minLargeCounter is the least counter to which the create permission cannot raise a znode. It leaves a queue billions of
+// numbers before its names get an eleventh digit and sort before the older ones.
+const minLargeCounter = 1 << 31
+
+// RequireCounter returns an error with the code NoAuth if raising the counter of path would need the write permission, and the
+// caller lacks it. No op lowers a counter, so a producer could otherwise ruin a queue. Apply checks the create permission.
+func (s *Service) RequireCounter(c *Caller, path znode.Path, counter uint64) error {
+	if counter < minLargeCounter {
+		return nil
+	}
+	now, err := s.Current(c)
+	if err != nil {
+		return err
+	}
+	if err := now.Require(path, acl.Write); err != nil {
+		refusal := *ErrorOf(err)
+		refusal.Detail = fmt.Sprintf("a sequence counter of %d or more needs the write permission: %s", uint64(minLargeCounter), refusal.Detail)
+		return &refusal
+	}
+	return nil
+}
+
 func (v View) aclAllows(n *znode.Znode, p acl.Perms) bool {
 	l := n.ACL()
 	return l.IsOpen() || l.Allows(v.caller.Identity.Who(), p)
