@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"strings"
 	"testing"
 
 	"holt/tests/tier"
@@ -173,5 +174,44 @@ func TestATeamEditsDeletesUndoesAndImportsAtTheRootOfItsSubtree(t *testing.T) {
 	p.See("teams no access any other children are hidden pay")
 	if text, err := p.Text(); err != nil || denial.MatchString(text) {
 		t.Errorf("after the import, the page shows %q (error %v), want no denial", text, err)
+	}
+}
+
+// The team's policy lacks the admin permission, so a read-only znode cannot get its ACL after the raise of its counter.
+func TestAReadOnlyZnodeIsDuplicatedAndRestoredWithoutItsCounter(t *testing.T) {
+	t.Parallel()
+	s := teamSite(t)
+	send(t, s.Member, "root", "POST", "/v1/txn", `{"ops":[
+		{"op":"create","path":"/app/old"},
+		{"op":"create","path":"/app/old/frozen","acl":[{"scheme":"world","id":"anyone","perms":"r"}]},
+		{"op":"raise","path":"/app/old/frozen","created":5}]}`)
+	p := s.open("/app/old", Options{})
+	p.AwaitZnode()
+	copyTo(p, "Duplicate", "/app/new")
+	p.See("/app/old was copied to /app/new.", "no permission to raise the sequence counter of /app/new/frozen")
+
+	p.Go(s.URL + "/ui/#/tree/app/old")
+	p.Find("heading", "old")
+	deleteSubtree(p, "old")
+	p.Within("log", "Messages").Click("button", "Undo")
+	p.See("2 znodes restored", "no permission to raise the sequence counter of /app/old/frozen")
+}
+
+func TestAnImportOfAnItemNeedsNoReadPermissionOnItsQueue(t *testing.T) {
+	t.Parallel()
+	s := teamSite(t)
+	send(t, s.Member, "root", "PUT", "/v1/znodes/app/inbox?acl=world:anyone:c", "")
+	p := s.open("/app", Options{})
+	p.Click("button", "Import")
+	d := p.Within("dialog", "Import")
+	chooseFile(p, "dialog", "item.ndjson", `{"path":"/app/inbox/item-0000000007","mode":"persistent","data":"job"}`)
+	d.See("1 new")
+	d.Fill("To", "/app/inbox/item-0000000007")
+	d.See("1 new")
+	d.Click("button", "Import")
+	p.See("1 created")
+	next := send(t, s.Member, "root", "POST", "/v1/znodes/app/inbox/item-?mode=persistent_sequential", "")
+	if !strings.Contains(next, "item-0000000009") {
+		t.Errorf("the next item is %s, want item-0000000009", next)
 	}
 }

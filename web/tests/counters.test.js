@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { raiseCountersAbove, raiseOps, txnWithRaises, withRaisedCounters } from "../static/tree/actions/counters.js"
-import { newAction, page, serverResponse } from "./fake-app.js"
+import { errorResponse, newAction, page, serverResponse } from "./fake-app.js"
 
 const raise = (path, created) => ({ op: "raise", path, created })
 const denial = (failed) => serverResponse(5, { status: 403, code: "no_auth", failed }, { status: 403 })
@@ -32,11 +32,35 @@ test("a new znode whose ACL denies its raise gets that ACL last, in the same tra
 
 test("missing parents never get the temporary ACL", async (t) => {
   const create = { op: "create", path: "/new/q", parents: true, acl: [{ scheme: "world", id: "anyone", perms: "r" }] }
+  const sent = []
+  const p = page(t, (_method, _url, { body }) => (sent.push(JSON.parse(body).ops) === 1 ? denial(1) : serverResponse(6, {})))
+  await txnWithRaises(p.app, newAction(), [create], [raise("/new/q", 3)])
+  assert.deepEqual(sent, [[create, raise("/new/q", 3)], [create]])
+  assert.match(p.shownMessages.join(), /sequence counter of \/new\/q,/)
+})
+
+test("if a policy forbids the deferred ACL, only the denied raise is left out, and a toast says so", async (t) => {
+  const create = (path, perms) => ({ op: "create", path, acl: [{ scheme: "world", id: "anyone", perms }] })
+  const ops = [create("/frozen", "r"), create("/q", "cr")]
+  let applied
   const p = page(t, (_method, _url, { body }) => {
-    assert.deepEqual(JSON.parse(body).ops[0], create)
-    return denial(1)
+    const sent = JSON.parse(body).ops
+    const failed = sent.findIndex(({ op, path }) => op === "set_acl" || (op === "raise" && path === "/frozen" && sent[0].acl.length === 1))
+    if (failed >= 0) return denial(failed)
+    applied = sent
+    return serverResponse(6, {})
   })
-  await assert.rejects(txnWithRaises(p.app, newAction(), [create], [raise("/new/q", 3)]), { code: "no_auth" })
+  await txnWithRaises(p.app, newAction(), ops, [raise("/frozen", 3), raise("/q", 4)])
+  assert.deepEqual(applied, [...ops, raise("/q", 4)])
+  assert.match(p.shownMessages.join(), /sequence counter of \/frozen,/)
+})
+
+test("a denied create is reported, also after its ACL was deferred", async (t) => {
+  let requests = 0
+  const p = page(t, () => denial(++requests === 1 ? 1 : 0))
+  const create = { op: "create", path: "/q", acl: [{ scheme: "world", id: "anyone", perms: "r" }] }
+  await assert.rejects(txnWithRaises(p.app, newAction(), [create], [raise("/q", 3)]), { code: "no_auth" })
+  assert.deepEqual(p.shownMessages, [])
 })
 
 test("a caller that may create a znode but none of its siblings is not stopped by the raise", async (t) => {
@@ -52,14 +76,15 @@ test("withRaisedCounters lifts the counter of a line above its children, and low
   assert.deepEqual(withRaisedCounters(lines).map(({ created }) => created), [5, 7])
 })
 
-test("raiseCountersAbove creates a missing parent with its counter", async (t) => {
-  const writes = []
-  const p = page(t, async (method, url, { body }) => {
-    const content = JSON.parse(await new Response(body).text())
-    const { path, created } = content.ops?.[0] ?? content
-    writes.push(`${method} ${url.pathname} ${path} ${created}`)
-    return serverResponse(6, { results: [{ stat: path === "/old" ? {} : null }] })
+test("raiseCountersAbove creates a missing parent with its counter, and needs no read permission on an existing one", async (t) => {
+  const applied = []
+  const p = page(t, (_method, url, { body }) => {
+    if (url.pathname !== "/v1/txn") return denial(0)
+    const { ops } = JSON.parse(body)
+    if (ops[0].op === "create" && ops[0].path === "/old") return errorResponse(5, 409, "node_exists")
+    applied.push(ops)
+    return serverResponse(6, { results: ops.map(() => ({ stat: null })) })
   })
   await raiseCountersAbove(p.app, newAction(), ["/old/item-0000000001", "/old/item-0000000005", "/new/item-0000000002", "/plain/key"])
-  assert.deepEqual(writes, ["POST /v1/txn /old 6", "POST /v1/txn /new 3", "PUT /v1/tree/new /new 3"])
+  assert.deepEqual(applied, [[raise("/old", 6)], [{ op: "create", path: "/new", parents: true }, raise("/new", 3)]])
 })

@@ -149,8 +149,9 @@ test("an import of an item first raises the counter of its queue", async (t) => 
   const writes = []
   const p = page(t, (method, url, { body }) => {
     if (method === "GET") return errorResponse(5, 404, "no_node")
+    if (method === "POST" && JSON.parse(body).ops[0].op === "create") return errorResponse(5, 409, "node_exists")
     writes.push(method === "POST" ? JSON.parse(body).ops : url.pathname)
-    return serverResponse(6, { results: [{ stat: {} }] })
+    return serverResponse(6, { results: [{ stat: null }] })
   })
   await openImport(p, line("/other/item-0000000007"))
   p.click("Import")

@@ -1,9 +1,9 @@
 // Keeps sequence counters ahead of the znodes that the UI creates under given names. Such a create advances its parent's
 // counter by only one, so a queue would later refuse a new item, or serve it before the older ones.
 
-import { ancestors, parent } from "../../connection/path.js"
+import { ancestors, parent, visible } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
-import { ndjson } from "../../connection/subtree.js"
+import { samplePaths } from "../../connection/subtree.js"
 import { txn } from "../../widgets/helpers.js"
 
 /** A znode that a write creates, at its new path. created is the counter of its original, if it has one.
@@ -14,6 +14,9 @@ const SEQUENCE_NUMBER = /0\d{9}$/
 
 /** The entry that lets a transaction raise the counter of a znode that it has created, and then replace the ACL. */
 const TEMPORARY_ENTRY = { scheme: "world", id: "anyone", perms: "ca" }
+
+/** The error codes with which a policy or a limit can refuse a deferred ACL. */
+const DEFERRAL_REFUSALS = ["no_auth", "too_large", "bad_arguments"]
 
 /** Returns the lowest counter that the parent of each numbered path may have. @param {string[]} paths */
 function countersAbove(paths) {
@@ -43,29 +46,40 @@ export function raiseOps(znodes, parents = false) {
 }
 
 /** Applies ops and then raises in one transaction. A raise needs the create permission, which the ops alone may not need:
- * - A new znode whose own ACL denies the raise gets that ACL only at the end of the transaction.
- * - An existing znode keeps its counter if the caller may not create its children, as in a revert from the history.
+ * - A new znode whose own ACL denies the raise gets that ACL only at the end of the transaction, if the caller may set it.
+ * - Any other raise that is denied is left out, and a toast says so.
  * @param {App} app @param {Action} action @param {any[]} ops @param {any[]} raises @param {string} [session]
  * @returns {Promise<ApiResponse>} its results begin with those of ops */
 export async function txnWithRaises(app, action, ops, raises, session) {
-  try {
-    return await txn(app, action, [...ops, ...raises], session)
-  } catch (err) {
-    const { code, body } = asProblem(err)
-    const denied = code === "no_auth" && raises[body.failed - ops.length]
-    if (!denied) throw err
-    const isNew = ops.some((op) => op.op === "create" && op.path === denied.path)
-    if (isNew) return txn(app, action, withDeferredAcls(ops, raises), session)
-    return txnWithRaises(app, action, ops, raises.filter((op) => op !== denied), session)
+  let kept = raises
+  let deferral = /** @type {"untried" | "on" | "refused"} */ ("untried")
+  // Each repetition advances the deferral or drops a raise.
+  for (;;) {
+    try {
+      const response = await txn(app, action, deferral === "on" ? withDeferredAcls(ops, kept) : [...ops, ...kept], session)
+      const omitted = raises.filter((op) => !kept.includes(op))
+      if (omitted.length) app.shell.toast(visible(`You have no permission to raise the sequence counter of ${samplePaths(omitted)}, so new sequential children may repeat earlier numbers.`))
+      return response
+    } catch (err) {
+      const { code, body } = asProblem(err)
+      const denied = code === "no_auth" && kept[body.failed - ops.length]
+      if (denied && deferral === "untried" && ops.some((op) => mayDeferAcl(op) && op.path === denied.path)) deferral = "on"
+      else if (denied) kept = kept.filter((op) => op !== denied)
+      else if (deferral === "on" && DEFERRAL_REFUSALS.includes(code)) deferral = "refused"
+      else throw err
+    }
   }
 }
 
+/** Reports whether an op creates a znode that can get its ACL later. Missing parents would keep the temporary ACL. @param {any} op */
+const mayDeferAcl = (op) => op.op === "create" && op.acl && !op.parents
+
 /** Returns a transaction in which each new znode that has a raise gets its ACL after that raise. No other client sees the
- * temporary ACL. A create with parents is left alone, because they would keep it.
+ * temporary ACL.
  * @param {any[]} ops @param {any[]} raises */
 function withDeferredAcls(ops, raises) {
   const raised = new Set(raises.map(({ path }) => path))
-  const isDeferred = (/** @type {any} */ op) => op.op === "create" && op.acl && !op.parents && raised.has(op.path)
+  const isDeferred = (/** @type {any} */ op) => mayDeferAcl(op) && raised.has(op.path)
   return [
     ...ops.map((op) => (isDeferred(op) ? { ...op, acl: [...op.acl, TEMPORARY_ENTRY] } : op)),
     ...raises,
@@ -84,11 +98,12 @@ export function withRaisedCounters(lines) {
  * @param {App} app @param {Action} action @param {string[]} roots */
 export async function raiseCountersAbove(app, action, roots) {
   const counters = countersAbove(roots.flatMap((root) => [...ancestors(root), root]))
+  /** Returns false if the znode exists or a permission is missing. The import reports a denial that matters to it. @param {any[]} ops */
+  const attempt = (ops) => txn(app, action, ops)
+    .then(() => true, (err) => (["node_exists", "no_auth"].includes(asProblem(err).code) ? false : Promise.reject(err)))
   for (const [path, created] of counters) {
-    const response = await txn(app, action, [{ op: "raise", path, created }])
-      .catch((err) => (asProblem(err).code === "no_auth" ? null : Promise.reject(err)))
-    if (!response || (await response.json()).results[0].stat) continue
-    const body = ndjson([{ path, mode: "persistent", ttl_ms: 0, created, data: "", encoding: "utf8" }])
-    await app.api.write("PUT", app.api.url("/v1/tree", path, { parents: true }), { action, body })
+    const raise = { op: "raise", path, created }
+    // A raise ignores a missing znode, and only a create finds that out without the read permission.
+    if (!(await attempt([{ op: "create", path, parents: true }, raise]))) await attempt([raise])
   }
 }
