@@ -20,6 +20,7 @@ async function setUpComparison(t, znodes, b = "/b") {
     const z = stored.get(o.path)
     if (o.op === "raise") return o
     if (o.op === "create" ? z : !z || (o.version ?? (o.op === "set_acl" ? z.stat.aversion : z.stat.version)) !== (o.op === "set_acl" ? z.stat.aversion : z.stat.version) || (o.czxid ?? z.stat.czxid) !== z.stat.czxid) throw new Error(z ? "bad_version" : "no_node")
+    if (o.op === "check") return o
     if (o.op === "delete") stored.delete(o.path)
     else if (o.op === "create") set(o.path, { ...o, acl: o.acl || open })
     else if (o.op === "set") set(o.path, { ...z, data: o.data, encoding: o.encoding, stat: { ...z.stat, version: z.stat.version + 1 } })
@@ -56,10 +57,11 @@ async function setUpComparison(t, znodes, b = "/b") {
   return Object.assign(w, { p, app: p.app, c, at, copy, data, set, stored, toasts, writes })
 }
 
-/** Runs the action of the latest toast, and waits for its write. */
-async function undo({ toasts, writes }) {
+/** Runs the action of the latest toast, confirms it if it asks, and waits for its write. */
+async function undo({ p, toasts, writes }) {
   const n = writes.length
   toasts.at(-1).action.run()
+  if (p.has("Undo")) p.click("Undo")
   for (let i = 0; i < 100 && writes.length === n; i++) await new Promise((done) => setTimeout(done, 1))
   for (let i = 0; i < 20; i++) await new Promise((done) => setImmediate(done))
 }
@@ -217,4 +219,40 @@ test("'Copy all' writes nothing before it has shown a change of the policy", asy
   w.p.click("Copy and delete")
   await settle()
   assert.equal(w.data()["/a/new"], "3")
+})
+
+const restricted = [{ scheme: "ip", id: "::1", perms: "cdrwa" }]
+
+test("the toast's Undo lists its writes before it replaces an ACL, and otherwise takes one click", async (t) => {
+  for (const [source, card] of [
+    [{ data: "new" }, null],
+    [{ acl: restricted }, /1 znode given another ACL\.Set the ACL of \/a\/key +ACL: Everyone cdrwaUndo/],
+    [{ acl: restricted, mode: "container" }, /Delete \/a\/key.*Create \/a\/key/],
+  ]) {
+    const w = await setUpComparison(t, { "/a": "", "/a/key": "", "/b": "", "/b/key": source })
+    await w.copy("a", "/key")
+    w.toasts.at(-1).action.run()
+    await settle()
+    if (card) {
+      assert.match(w.p.text(), card)
+      assert.equal(w.writes.length, 1, "the number of writes before the confirmation")
+      w.p.click("Undo")
+      await settle()
+    }
+    assert.deepEqual([w.stored.get("/a/key").acl, w.data()["/a/key"]], [open, ""])
+  }
+})
+
+test("the undo of a copy changes nothing if the data was written after the copy", async (t) => {
+  for (const [target, source] of [
+    ["", { data: "new" }], ["", { acl: restricted }], ["", { data: "new", acl: restricted }], ["", { mode: "container" }], [null, "new"],
+  ]) {
+    const w = await setUpComparison(t, { "/a": "", ...(target !== null && { "/a/key": target }), "/b": "", "/b/key": source })
+    await w.copy("a", "/key")
+    const copied = w.stored.get("/a/key")
+    w.set("/a/key", { ...copied, data: "secret", stat: { version: copied.stat.version + 1 } })
+    const written = w.stored.get("/a/key")
+    await undo(w)
+    assert.deepEqual([w.writes.length, w.stored.get("/a/key")], [2, written], JSON.stringify(source))
+  }
 })
