@@ -126,6 +126,8 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	p.Fill("Name", "it's $HOME; `id`")
 	p.Choose("Mode", "persistent with ttl")
 	run(curlCommands(p)[0], "201")
+	p.Answer(true)
+	p.Press("Escape")
 	p.Find("treeitem", "it's $HOME; `id`")
 
 	p.Go(m.URL + "/ui/#/tree/app/config/motd")
@@ -222,6 +224,7 @@ func TestTheCommandsForAnEphemeralAndADocumentWorkAsPrinted(t *testing.T) {
 	p.Choose("Mode", "ephemeral")
 	p.Fill("Name", "/worker")
 	runPrinted(p, "sh", dir, "dialog pre")
+	p.Answer(true)
 	p.Press("Escape")
 	p.Find("treeitem", "worker ephemeral")
 

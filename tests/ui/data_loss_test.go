@@ -340,6 +340,7 @@ func TestTheFilePickerDoesNotCloseItsDialog(t *testing.T) {
 	p.Fill("Name", "typed")
 	Eval[bool](p, cancelPicker)
 	p.Within("dialog", "Create a znode").Value("Name", "typed")
+	p.Answer(true)
 	p.Press("Escape")
 	p.Gone("dialog", "Create a znode")
 

@@ -250,6 +250,7 @@ func TestAClosedDialogStillReportsItsError(t *testing.T) {
 	arrived, release := b.holdWrite()
 	d.Click("button", "Create")
 	awaitArrival(p, arrived, "the write that creates /app/one")
+	p.Answer(true)
 	p.Press("Escape")
 	p.Gone("textbox", "Name")
 	b.forwardAll()

@@ -48,3 +48,17 @@ test("Create stores broken JSON only at the second press", async (t) => {
   await settle()
   assert.deepEqual(writes, [["/v1/znodes/q/key", '{"a": 1,}']])
 })
+
+test("Escape asks before it discards a typed name or data, but not a preset", (t) => {
+  for (const label of ["Name", "Data", null]) {
+    const { p } = recordingPage(t)
+    globalThis.confirm = () => false
+    t.mock.method(Element.prototype, "querySelectorAll", function (selector) {
+      return this.all().filter((e) => selector.split(", ").includes(e.tag))
+    })
+    createDialog(p.app, "/q", { name: "preset", data: "preset", parents: true })
+    if (label) p.enter(label, { value: "typed" })
+    p.body.firstChild.fire("keydown", { key: "Escape" })
+    assert.equal(p.has("Create"), !!label, `whether the dialog is open after typing into ${label}`)
+  }
+})
