@@ -125,9 +125,8 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	p.Click("button", "Create child")
 	p.Fill("Name", "it's $HOME; `id`")
 	p.Choose("Mode", "persistent with ttl")
-	run(curlCommands(p)[0], "201")
 	p.Answer(true)
-	p.Press("Escape")
+	run(curlCommands(p)[0], "201")
 	p.Find("treeitem", "it's $HOME; `id`")
 
 	p.Go(m.URL + "/ui/#/tree/app/config/motd")

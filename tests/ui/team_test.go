@@ -197,6 +197,30 @@ func TestAReadOnlyZnodeIsDuplicatedAndRestoredWithoutItsCounter(t *testing.T) {
 	p.See("2 znodes restored", "no permission to raise the sequence counter of /app/old/frozen")
 }
 
+// A counter of 2^31 or more needs the write permission.
+func TestALargeCounterIsCopiedOnlyWithTheWritePermission(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := teamSite(t)
+	send(t, s.Member, "root", "PUT", "/v1/policies/inbox", `{"acl":[{"scheme":"group","id":"pay","perms":"cr"}]}`)
+	send(t, s.Member, "root", "POST", "/v1/txn", `{"ops":[
+		{"op":"create","path":"/inbox/q","parents":true}, {"op":"raise","path":"/inbox/q","created":3000000000},
+		{"op":"create","path":"/app/q"}, {"op":"raise","path":"/app/q","created":3000000000}]}`)
+	for dir, want := range map[string]string{"/app": "item-3000000000", "/inbox": "item-0000000000"} {
+		p := s.open(dir+"/q", Options{})
+		p.AwaitZnode()
+		copyTo(p, "Duplicate", dir+"/copy")
+		p.See("was copied to " + dir + "/copy.")
+		if dir == "/inbox" {
+			p.See("no permission to raise the sequence counter of /inbox/copy")
+		}
+		next := send(t, s.Member, "root", "POST", "/v1/znodes"+dir+"/copy/item-?mode=persistent_sequential", "")
+		if !strings.Contains(next, want) {
+			t.Errorf("the next item of %s/copy is %s, want %s", dir, next, want)
+		}
+	}
+}
+
 func TestAnImportOfAnItemNeedsNoReadPermissionOnItsQueue(t *testing.T) {
 	t.Parallel()
 	s := teamSite(t)

@@ -14,6 +14,7 @@ test("raiseOps raises only the counters that the creates leave too low", () => {
     [[{ path: "/q/item-0000000007/note" }], true, [raise("/q", 8)]],
     [[{ path: "/q/item-0000000007/note" }], false, []],
     [[{ path: "/app", created: 2 }, { path: "/app/port" }, { path: "/app/backup-1799164431" }], false, []],
+    [[{ path: "/q", created: 2 ** 53 + 2 }], false, [raise("/q", 2 ** 53)]],
     [[{ path: "/lock", mode: "container", created: 4 }], false, []],
   ]) assert.deepEqual(raiseOps(znodes, parents), want, JSON.stringify([znodes, parents]))
 })

@@ -12,6 +12,9 @@ import { txn } from "../../widgets/helpers.js"
 /** Matches a sequence number. As on the server, it must be zero-padded, because other digits are more likely a time or an ID. */
 const SEQUENCE_NUMBER = /0\d{9}$/
 
+/** The highest counter that a raise accepts. Creates can take a counter beyond it. */
+const MAX_COUNTER = 2 ** 53
+
 /** The entry that lets a transaction raise the counter of a znode that it has created, and then replace the ACL. */
 const TEMPORARY_ENTRY = { scheme: "world", id: "anyone", perms: "ca" }
 
@@ -42,7 +45,7 @@ export function raiseOps(znodes, parents = false) {
   }
   return [...counters]
     .filter(([path, created]) => created > (children.get(path) ?? 0))
-    .map(([path, created]) => ({ op: "raise", path, created }))
+    .map(([path, created]) => ({ op: "raise", path, created: Math.min(created, MAX_COUNTER) }))
 }
 
 /** Applies ops and then raises in one transaction. A raise needs the create permission, which the ops alone may not need:
