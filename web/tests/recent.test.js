@@ -28,3 +28,9 @@ test("the bookmarks of an earlier release pass to the first signed-in user", () 
   const lists = ["", "ann", "bob", "", "ann"].map((user) => bookmarks({ ...app, externalUser: user }).join())
   assert.deepEqual(lists, ["/old", "/old", "", "", "/old"])
 })
+
+test("a user with only a certificate sees the bookmarks that are stored without a user name", () => {
+  const app = { ...newApp(), externalUser: "CN=ann", live: { usesCertificate: true } }
+  app.settings.set("bookmarks:", '["/marked"]')
+  assert.deepEqual(bookmarks(app), ["/marked"])
+})

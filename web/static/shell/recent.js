@@ -7,8 +7,12 @@ import { VALUE_LIMIT } from "./settings.js"
 const RECENT = 20 // paths
 const UNOWNED_BOOKMARKS = "bookmarks" // the setting in which earlier releases kept one list for all users
 
+/** Returns the owner of the lists. A certificate is not a sign-in: the browser presents it by itself, and uses its anonymous lists.
+ * @param {App} app */
+const owner = (app) => (app.live?.usesCertificate ? "" : currentUser(app))
+
 /** Returns the name of a setting of the current user. @param {App} app @param {string} name */
-const ownSetting = (app, name) => `${name}:${currentUser(app)}`
+const ownSetting = (app, name) => `${name}:${owner(app)}`
 
 /** @param {App} app
  * @param {string} name the name of the setting
@@ -39,7 +43,7 @@ export function bookmarks(app) {
   const name = ownSetting(app, "bookmarks")
   const unowned = app.settings.get(UNOWNED_BOOKMARKS)
   if (!unowned || app.settings.get(name)) return storedPaths(app, name)
-  if (!currentUser(app)) return storedPaths(app, UNOWNED_BOOKMARKS)
+  if (!owner(app)) return storedPaths(app, UNOWNED_BOOKMARKS)
   app.settings.set(name, unowned)
   app.settings.set(UNOWNED_BOOKMARKS, "")
   return storedPaths(app, name)
