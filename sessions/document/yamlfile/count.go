@@ -17,16 +17,19 @@ type valueCounter struct {
 	entryColumn int  // where the last key or dash began
 	inBlock     bool // whether the lines to the right of entryColumn are a block scalar
 
+	comments      int // the number of comments, of which consecutive lines with the same indentation are one
+	commentColumn int // 1 + the indentation of the previous line if that is only a comment, or else 0
+
 	// These fields serve firstValues.
 	stopAt  int    // the count at which to stop, or 0
 	closers []byte // the closing bracket for each open one
 	unread  int    // the bytes of the last line from the token that reached stopAt
 }
 
-func countValues(text string) int {
+func countValues(text string) (values, comments int) {
 	c := valueCounter{entryColumn: -1}
 	c.addText(text)
-	return c.values
+	return c.values, c.comments
 }
 
 // firstValues returns the part of a text before its nth value, with all brackets closed. The text must have that many values.
@@ -44,6 +47,9 @@ func firstValues(text string, n int) string {
 func (c *valueCounter) addText(text string) (start, end int) {
 	for line := range strings.FieldsFuncSeq(text, isLineBreak) {
 		start = len(text) - len(strings.TrimLeftFunc(text[end:], isLineBreak))
+		if strings.Count(text[end:start], "\n") > 1 {
+			c.commentColumn = 0
+		}
 		end = start + len(line)
 		indent := len(line) - len(strings.TrimLeft(line, " "))
 		c.inBlock = c.inBlock && (indent > c.entryColumn || indent == len(line))
@@ -68,6 +74,8 @@ func (c *valueCounter) addLine(line string) {
 	isSpace := func(i int) bool { return i < 0 || i >= len(line) || line[i] <= ' ' }
 	inPlain := false // whether an unquoted scalar has begun
 	start := 0       // of the last token
+	previousComment := c.commentColumn
+	c.commentColumn = 0
 	for i := 0; i < len(line) && !c.inBlock && !c.stopped(); i++ {
 		c.unread = len(line) - i
 		switch char := line[i]; {
@@ -77,6 +85,12 @@ func (c *valueCounter) addLine(line string) {
 			c.quote = 0
 		case c.quote != 0 || isSpace(i):
 		case char == '#' && isSpace(i-1):
+			if strings.TrimSpace(line[:i]) == "" {
+				c.commentColumn = i + 1
+			}
+			if c.commentColumn == 0 || c.commentColumn != previousComment {
+				c.comments++
+			}
 			return
 		case c.brackets > 0 && (char == ',' || char == ']' || char == '}'):
 			inPlain = false

@@ -14,8 +14,20 @@ func TestCountValues(t *testing.T) {
 		"? a\n? b ? c":     2,
 		"- >\n  k: v\n- 2": 2,
 	} {
-		if got := countValues(text); got != want {
+		if got, _ := countValues(text); got != want {
 			t.Errorf("countValues(%q) = %d, want %d", text, got, want)
+		}
+	}
+}
+
+func TestCountComments(t *testing.T) {
+	for text, want := range map[string]int{
+		"# one\r\n# block\r\na: 1 # x\r\nb: 2 # y": 3,
+		"a: 1 # x\n     # y\n\n     # z\n # w":     4,
+		"a: '# x'\nb: h#c\nc: |\n  # text":         0,
+	} {
+		if _, got := countValues(text); got != want {
+			t.Errorf("countValues(%q) finds %d comments, want %d", text, got, want)
 		}
 	}
 }

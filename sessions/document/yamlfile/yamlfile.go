@@ -88,6 +88,10 @@ func asJSON(text string) (string, error) {
 	return string(b), nil
 }
 
+// A file may have one comment for each value that it may have, because the library takes more memory for a comment than for a value.
+// minCommentLimit keeps a low limit of values, such as the remainder for an overlay, from refusing an ordinary file.
+const minCommentLimit = 1_000_000
+
 func parse(text string, onlyJSON bool, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
 	text, jsonErr := asJSON(strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x1a"))
 	for i, r := range text { // The library reports these without a line.
@@ -98,14 +102,17 @@ func parse(text string, onlyJSON bool, maxValues int, check func(top *yaml.Node)
 	if trimmed := strings.TrimSpace(text); trimmed == "" || trimmed == "null" {
 		return nil, nil
 	}
-	values := 0
+	var values, comments int
 	if len(text) > maxValues || check != nil {
-		values = countValues(text)
+		values, comments = countValues(text)
 	}
+	maxComments := max(maxValues, minCommentLimit)
 	var syntax *json.SyntaxError
 	switch {
 	case values > maxValues:
 		return nil, ErrTooManyValues
+	case comments > maxComments:
+		return nil, fmt.Errorf("the file has more than the limit of %d comments; remove some, or split the file", maxComments)
 	case onlyJSON && errors.As(jsonErr, &syntax):
 		return nil, &Error{1 + strings.Count(text[:min(max(int(syntax.Offset)-1, 0), len(text))], "\n"), "invalid JSON: " + syntax.Error()}
 	case check != nil:

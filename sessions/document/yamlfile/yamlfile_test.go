@@ -63,3 +63,13 @@ func TestValuesAreCountedAfterEveryLineBreak(t *testing.T) {
 		}
 	}
 }
+
+func TestCommentsAreLimited(t *testing.T) {
+	_, err := Parse([]byte(strings.Repeat("#\n- 1 #\n", 500_001)), false, 1_000_000)
+	if err == nil || !strings.Contains(err.Error(), "limit of 1000000 comments") {
+		t.Errorf("Parse() = %v, want a refusal of the comments", err)
+	}
+	if _, err := Parse([]byte(strings.Repeat("# about\n- 1 # one\n", 10)), false, 10); err != nil {
+		t.Errorf("with a low limit of values, Parse() = %v, want nil", err)
+	}
+}
