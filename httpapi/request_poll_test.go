@@ -421,3 +421,19 @@ func TestAPollChecksItsLoginAfterEveryWait(t *testing.T) {
 		})
 	}
 }
+
+func TestAPollNoticesABarrierThatIsLiftedBrieflyAfterAWrite(t *testing.T) {
+	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+		barrier := znode.MustPath("/barrier")
+		s.apply(znode.PutOp(barrier, ""))
+		call := s.park("GET /v1/znodes/barrier?wait=10s\nIf-None-Match: *")
+		for _, op := range []znode.Op{znode.PutOp(barrier, "done"), znode.DeleteOp(barrier), znode.PutOp(barrier, "")} {
+			s.apply(op)
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		if got := call.received(); !strings.Contains(got, "no_node") {
+			t.Errorf("the poll has received %q, want no_node", got)
+		}
+	})
+}

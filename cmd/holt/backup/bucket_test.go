@@ -226,6 +226,9 @@ func TestACommentInAnAWSFileBeginsAfterABlank(t *testing.T) {
 		"a # the new key": "a",
 		"a\t; it's new":   "a",
 		`"a #b" # quoted`: "a #b",
+		`"a #b"`:          "a #b",
+		"a'b # it's new":  "a'b",
+		`a"b ; new`:       `a"b`,
 	} {
 		if err := os.WriteFile(file, []byte("[default] # ours\naws_secret_access_key = "+text+"\nregion = north\n"), 0o600); err != nil {
 			t.Fatal(err)

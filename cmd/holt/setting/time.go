@@ -81,7 +81,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 func CheckZone(zone *time.Location) error {
 	tz := os.Getenv("TZ")
 	// A zone that was loaded is named after TZ, or is named Local, as it always is on Windows.
-	if zone != time.Local || zone.String() != "UTC" || meansUTC(tz) {
+	if zone != time.Local || zone.String() != "UTC" || MeansUTC(tz) {
 		return nil
 	}
 	return fmt.Errorf("TZ is %q, which is neither a known zone name nor a readable zone file", tz)
@@ -102,9 +102,9 @@ func isRedefined(abbreviation string) bool {
 	return match != nil && match[1] == abbreviation
 }
 
-// meansUTC reports whether UTC is the right zone for a value of TZ that cannot be loaded. A host without /etc/localtime
+// MeansUTC reports whether UTC is the right zone for a value of TZ that cannot be loaded. A host without /etc/localtime
 // is in UTC.
-func meansUTC(tz string) bool {
+func MeansUTC(tz string) bool {
 	tz = strings.TrimPrefix(tz, ":")
 	return tz == "" || tz == "/etc/localtime" || utcName.MatchString(tz) || utcRule.MatchString(tz)
 }

@@ -14,8 +14,8 @@ func TestOnlyZonesWithoutAnyOffsetMeanUTC(t *testing.T) {
 		},
 	} {
 		for _, tz := range values {
-			if got := meansUTC(tz); got != want {
-				t.Errorf("meansUTC(%q) = %t, want %t", tz, got, want)
+			if got := MeansUTC(tz); got != want {
+				t.Errorf("MeansUTC(%q) = %t, want %t", tz, got, want)
 			}
 		}
 	}

@@ -114,6 +114,12 @@ func TestScheduleReportsADifferentZoneOfTheCrontab(t *testing.T) {
 		{"0  2 * * *", "Asia/Tokyo", "'CRON_TZ=Asia/Tokyo 0 2 * * *'"},
 		{"@daily", ":Europe/London", "'CRON_TZ=Europe/London @daily'"}, // It differs only in summer.
 		{"@daily", "JST-9", "'CRON_TZ=AREA/CITY @daily'"},
+		{"@daily", "UTC0", ""},
+		{"*/5 * * * *", "Asia/Kolkata", ""},
+		{"17 * * * *", "JST-9", ""},
+		{"@hourly", "Asia/Kolkata", ""},
+		{"0,10 * * * *", "Asia/Kolkata", "'CRON_TZ=Asia/Kolkata 0,10 * * * *'"},
+		{"*/5 * * * 1", "Asia/Tokyo", "'CRON_TZ=Asia/Tokyo */5 * * * 1'"},
 	} {
 		var s schedule
 		if err := s.UnmarshalText([]byte(test.schedule)); err != nil {
