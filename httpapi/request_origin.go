@@ -165,7 +165,7 @@ func (req *request) needsHTTP11(what string) error {
 	if req.r.ProtoAtLeast(1, 1) {
 		return nil
 	}
-	return badArguments(what + " requires HTTP/1.1, because HTTP/1.0 cannot detect a truncated response (nginx: proxy_http_version 1.1)")
+	return badArguments("downloading " + what + " requires HTTP/1.1, because HTTP/1.0 cannot detect a truncated response (nginx: proxy_http_version 1.1)")
 }
 
 // AnyOrigin in Config.CORSOrigins lets every web page read anonymously.

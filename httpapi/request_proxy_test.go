@@ -40,16 +40,14 @@ func TestETagMismatchExplainsAlteredETags(t *testing.T) {
 	}
 }
 
-// HTTP/1.0 has no chunks or trailers, so a truncated export would look complete, and so would a stream that ends before its one
-// change. Those requests are rejected, others work, and 100 Continue is never sent.
-func TestHTTP10WorksUnlessTheEndOfTheResponseMatters(t *testing.T) {
+// HTTP/1.0 has no chunks or trailers, so a truncated export would look complete. Exports are rejected, other requests work,
+// and 100 Continue is never sent.
+func TestHTTP10WorksExceptForExports(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
 	for request, status := range map[string]int{
 		"GET /v1/tree/":                  400,
 		"GET /v1/snapshot":               400,
-		"GET /v1/watch/a?since=0&once":   400,
-		"HEAD /v1/watch/a?once":          200,
 		"HEAD /v1/tree/":                 200,
 		"GET /v1/tree/?count=true":       200,
 		"GET /v1/znodes/a":               200,

@@ -67,6 +67,9 @@ func (s *Service) RequireCounter(c *Caller, path znode.Path, counter uint64) err
 	if err != nil {
 		return err
 	}
+	if n := now.Unchecked().Tree.Get(path); n != nil && n.Created() >= counter && now.Require(path, acl.Read) == nil {
+		return nil // Nothing is raised, as in a repeated import.
+	}
 	if err := now.Require(path, acl.Write); err != nil {
 		refusal := *ErrorOf(err)
 		refusal.Detail = fmt.Sprintf("a sequence counter of %d or more needs the write permission: %s", uint64(minLargeCounter), refusal.Detail)
