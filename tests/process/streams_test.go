@@ -1,7 +1,10 @@
 package process
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"strings"
 	"syscall"
@@ -194,5 +197,41 @@ func TestATransactionIsOneMessage(t *testing.T) {
 		`{"type":"NodeChildrenChanged","path":"/a"},{"type":"NodeDataChanged","path":"/a/b"},{"type":"NodeChildrenChanged","path":"/"}]}`, got.ID)
 	if got.Data != want {
 		t.Errorf("the transaction's message is\n%s\nwant\n%s", got.Data, want)
+	}
+}
+
+// HTTP/1.0 has no chunks, so only a reset tells a client or a proxy that the stream has ended without its change.
+func TestAStreamWithOnceOverHTTP10IsResetUnlessItHasItsChange(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	endAfter := func(event func()) error {
+		c, err := net.DialTimeout("tcp", m.HTTPAddr, endTime)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := io.WriteString(c, "GET /v1/watch/a?once=true HTTP/1.0\r\nHost: localhost\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		if err := awaitText(c, "event: open\n"); err != nil {
+			t.Fatal(err)
+		}
+		event()
+		_, err = io.Copy(io.Discard, c)
+		return err
+	}
+	change := func() {
+		if _, err := m.Client().Put(t.Context(), "/a", nil, client.Any()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := endAfter(change); err != nil {
+		t.Errorf("after its change, the stream ended with %v, want a normal end", err)
+	}
+	if err := endAfter(func() { m.Restart().Ready() }); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("at a restart, the stream ended with %v, want a reset", err)
+	}
+	if err := endAfter(m.Kill); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("at a crash, the stream ended with %v, want a reset", err)
 	}
 }
