@@ -228,9 +228,11 @@ func TestAStreamWithOnceOverHTTP10IsResetUnlessItHasItsChange(t *testing.T) {
 	if err := endAfter(change); err != nil {
 		t.Errorf("after its change, the stream ended with %v, want a normal end", err)
 	}
-	if err := endAfter(func() { m.Restart().Ready() }); !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("at a restart, the stream ended with %v, want a reset", err)
+	if err := endAfter(func() { m.Signal(syscall.SIGTERM) }); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("at a shutdown, the stream ended with %v, want a reset", err)
 	}
+	m.Exit(endTime)
+	m.Start().Ready()
 	if err := endAfter(m.Kill); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("at a crash, the stream ended with %v, want a reset", err)
 	}

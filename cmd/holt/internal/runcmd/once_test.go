@@ -118,6 +118,7 @@ func TestScheduleReportsADifferentZoneOfTheCrontab(t *testing.T) {
 		{"*/5 * * * *", "Asia/Kolkata", ""},
 		{"17 * * * *", "JST-9", ""},
 		{"@hourly", "Asia/Kolkata", ""},
+		{"0 */1 * * *", "Asia/Kolkata", ""},
 		{"0,10 * * * *", "Asia/Kolkata", "'CRON_TZ=Asia/Kolkata 0,10 * * * *'"},
 		{"*/5 * * * 1", "Asia/Tokyo", "'CRON_TZ=Asia/Tokyo */5 * * * 1'"},
 	} {
