@@ -72,6 +72,28 @@ test("a caller that may create a znode but none of its siblings is not stopped b
   assert.deepEqual(sent, [[create, raise("/tenants", 43)], [create]])
 })
 
+test("a transaction with an unknown outcome is repeated as it was last sent, with its key", async (t) => {
+  const create = { op: "create", path: "/q", acl: [{ scheme: "world", id: "anyone", perms: "r" }] }
+  const sent = []
+  let now = Date.now()
+  t.mock.method(Date, "now", () => now)
+  const p = page(t, (_method, _url, { body, headers }) => {
+    const attempt = sent.push([body, new Headers(headers).get("Idempotency-Key")])
+    if (attempt <= 2) return denial(attempt)
+    if (attempt > 3) return serverResponse(6, {})
+    now += 600000
+    throw new TypeError("Failed to fetch")
+  })
+  const unresolved = new Map()
+  const send = () => txnWithRaises(p.app, { ...newAction(), unresolved }, [create], [raise("/q", 3), raise("/other", 4)])
+  await assert.rejects(send(), { code: "outcome_unknown" })
+  await send()
+  assert.deepEqual(sent[3], sent[2])
+  assert.match(p.shownMessages.join(), /sequence counter of \/other,/)
+  await send()
+  assert.equal(sent[4][0], sent[0][0], "a resolved transaction starts afresh")
+})
+
 test("withRaisedCounters lifts the counter of a line above its children, and lowers none", () => {
   const lines = [{ path: "/q", created: 0 }, { path: "/q/item-0000000004", created: 7 }]
   assert.deepEqual(withRaisedCounters(lines).map(({ created }) => created), [5, 7])

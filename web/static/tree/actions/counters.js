@@ -21,6 +21,23 @@ const TEMPORARY_ENTRY = { scheme: "world", id: "anyone", perms: "ca" }
 /** The error codes with which a policy or a limit can refuse a deferred ACL. */
 const DEFERRAL_REFUSALS = ["no_auth", "too_large", "bad_arguments"]
 
+/** How a transaction has adapted to denials. request has its original ops and raises, and dropped has indexes of the raises.
+ * @typedef {{request: string, deferral: "untried" | "on" | "refused", dropped: number[]}} Adaptation */
+
+/** The last adaptation, by the unresolved writes of its action. Only the same transaction can learn an unknown outcome.
+ * @type {WeakMap<Map<string, string>, Adaptation>} */
+const adaptations = new WeakMap()
+
+/** Returns the adaptation of an earlier attempt whose outcome is unknown, or else a new one.
+ * @param {Action} action @param {string} request */
+function adaptationFor({ unresolved }, request) {
+  const earlier = unresolved?.size ? adaptations.get(unresolved) : undefined
+  /** @type {Adaptation} */
+  const adaptation = earlier?.request === request ? earlier : { request, deferral: "untried", dropped: [] }
+  if (unresolved) adaptations.set(unresolved, adaptation)
+  return adaptation
+}
+
 /** Returns the lowest counter that the parent of each numbered path may have. @param {string[]} paths */
 function countersAbove(paths) {
   const counters = /** @type {Map<string, number>} */ (new Map())
@@ -54,10 +71,11 @@ export function raiseOps(znodes, parents = false) {
  * @param {App} app @param {Action} action @param {any[]} ops @param {any[]} raises @param {string} [session]
  * @returns {Promise<ApiResponse>} its results begin with those of ops */
 export async function txnWithRaises(app, action, ops, raises, session) {
-  let kept = raises
-  let deferral = /** @type {"untried" | "on" | "refused"} */ ("untried")
+  const adaptation = adaptationFor(action, JSON.stringify([ops, raises]))
   // Each repetition advances the deferral or drops a raise.
   for (;;) {
+    const { deferral, dropped } = adaptation
+    const kept = raises.filter((_, i) => !dropped.includes(i))
     try {
       const response = await txn(app, action, deferral === "on" ? withDeferredAcls(ops, kept) : [...ops, ...kept], session)
       const omitted = raises.filter((op) => !kept.includes(op))
@@ -66,9 +84,9 @@ export async function txnWithRaises(app, action, ops, raises, session) {
     } catch (err) {
       const { code, body } = asProblem(err)
       const denied = code === "no_auth" && kept[body.failed - ops.length]
-      if (denied && deferral === "untried" && ops.some((op) => mayDeferAcl(op) && op.path === denied.path)) deferral = "on"
-      else if (denied) kept = kept.filter((op) => op !== denied)
-      else if (deferral === "on" && DEFERRAL_REFUSALS.includes(code)) deferral = "refused"
+      if (denied && deferral === "untried" && ops.some((op) => mayDeferAcl(op) && op.path === denied.path)) adaptation.deferral = "on"
+      else if (denied) dropped.push(raises.indexOf(denied))
+      else if (deferral === "on" && DEFERRAL_REFUSALS.includes(code)) adaptation.deferral = "refused"
       else throw err
     }
   }
