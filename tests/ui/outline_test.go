@@ -30,22 +30,22 @@ func typeValue(p *Page, path, text string) {
 func TestAValueIsEditedInTheOutline(t *testing.T) {
 	onEachSite(t, func(t *testing.T, s site, o Options) {
 		const flag = "/app/flags/search"
-		s.put(flag, "false\n")
+		s.put(flag, "false\n") // A new key with a line break is a string, so it is shown in quotes.
 		p := s.open("/app", o)
 		typeValue(p, flag, "cancelled")
 		p.Press("Escape")
-		p.Focused("button", "Value of "+flag+": false")
+		p.Focused("button", "Value of "+flag+`: "false"`)
 
 		typeValue(p, flag, "true")
 		p.Press("Enter")
-		p.Focused("button", "Value of "+flag+": true")
+		p.Focused("button", "Value of "+flag+`: "true"`)
 		s.wantData(flag, "true\n")
 		if o.Keyboard {
 			p.Press("Control+z")
 		} else {
 			p.Click("button", "Undo")
 		}
-		p.See("search false")
+		p.See(`search "false"`)
 
 		typeValue(p, flag, "mi")
 		s.put("/app/db/port", "5432")
