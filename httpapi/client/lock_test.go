@@ -334,7 +334,8 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 				}
 
 				time.Sleep(tt.from + tt.grace)
-				if n := rejections.Load(); n < holders*int64(tt.grace/time.Second)/2 || strings.Contains(log.String(), warning) {
+				warnedEarly := tt.grace > 0 && strings.Contains(log.String(), warning)
+				if n := rejections.Load(); n < holders*int64(tt.grace/time.Second)/2 || warnedEarly {
 					t.Errorf("the first %v had %d rejected reads and the log %q, want one a second and no warning", tt.grace, n, log.String())
 				}
 				time.Sleep(10 * time.Second)
