@@ -15,7 +15,7 @@
 //   - Old versions are read, listed and reverted under both their own and the current permissions (history*.go).
 //   - A request in a session fails once the session has ended, and renews it otherwise (session.go).
 //   - A Subscription delivers only the events that the caller may see, and AwaitEvents keeps a response from
-//     overtaking the events that precede it (events.go).
+//     overtaking the events that precede it (events*.go).
 //   - Large responses are charged to the caller until they have been sent (response_memory.go).
 //   - Writes, denials, failed logins and administrative actions are recorded in the audit log (audit.go).
 //
