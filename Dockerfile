@@ -8,7 +8,7 @@
 #
 # The build is reproducible: the same sources produce the same files. Builders that support SOURCE_DATE_EPOCH also make
 # the image's own timestamps reproducible.
-ARG GO_VERSION=1.26.8
+ARG GO_VERSION=1.27.5
 FROM golang:${GO_VERSION} AS build
 ENV CGO_ENABLED=0 GOTOOLCHAIN=local
 WORKDIR /src

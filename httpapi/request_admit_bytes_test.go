@@ -347,9 +347,9 @@ func TestExpensiveParsesTakeTurnsOnManyCPUs(t *testing.T) {
 			"POST /v1/txn\n\n" + `{"ops":[` + op + `]}`:                            true,
 			"POST /v1/pipeline\n\n" + op + "\n":                                    true,
 			"PUT /v1/tree/t\n\n" + `{"path":"/t",` + padding + `"data":""}` + "\n": true,
-			putApp + "\n\na: 1":                                                    false,
-			"PUT /v1/documents/big\n\nc: 1":                                        false,
-			"GET /v1/documents/big":                                                false,
+			putApp + "\n\na: 1":             false,
+			"PUT /v1/documents/big\n\nc: 1": false,
+			"GET /v1/documents/big":         false,
 		} {
 			other.BeginParse(limits.MaxParseBytes)
 			call := c.flood(hog, 1, request)[0]

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --cgroupns=host # The tests create namespaces and cgroups, and start their own Docker engine.
       volumes:
         - /tmp # That engine keeps its data here, and overlay2 cannot use the container's own overlay file system.
@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
 
@@ -33,7 +33,6 @@ jobs:
       fail-fast: false
       matrix:
         runner: [macos-15, ubuntu-24.04-arm]
-        go: ["1.26", stable]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     steps:
@@ -42,6 +41,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: ${{ matrix.go }}
+          go-version: "1.27"
           check-latest: true
       - run: make test

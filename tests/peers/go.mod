@@ -1,6 +1,6 @@
 module holt/tests/peers
 
-go 1.26.0
+go 1.27.0
 
 require (
 	golang.org/x/net v0.65.0

@@ -1,6 +1,6 @@
 module holt/tests/tools
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -1,7 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { gzipSync } from "node:zlib"
-import "./polyfills.js"
 import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
 import { precedes } from "../static/connection/path.js"
 

@@ -2,7 +2,6 @@
 
 import { Api } from "../static/connection/api.js"
 import { isBelow, parent } from "../static/connection/path.js"
-import "./polyfills.js"
 
 class Node {
   parent = null

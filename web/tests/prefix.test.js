@@ -4,7 +4,6 @@ import { Api } from "../static/connection/api.js"
 import { curl } from "../static/connection/curl.js"
 import { serverUrl } from "../static/connection/path.js"
 import { Stream } from "../static/connection/stream.js"
-import "./polyfills.js"
 
 /** Sets the URL of the page or its worker. @param {import("node:test").TestContext} t @param {string} url */
 function setLocation(t, url) {
