@@ -53,8 +53,7 @@ func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 		t.Fatalf("with the ballast on the disk, %d writes ended with the error %v, want disk_full", again, err)
 	}
 	_, err = c.Put(t.Context(), "/fill0", fillData(0), client.Any())
-	var e *client.Error
-	if !errors.As(err, &e) {
+	if e, ok := errors.AsType[*client.Error](err); !ok {
 		t.Errorf("a set on the full disk returned %v, want an error with status 507", err)
 	} else if e.Problem.Status != 507 {
 		t.Errorf("a set on the full disk returned status %d, want 507", e.Problem.Status)

@@ -27,8 +27,7 @@ func Split(line string) ([]string, error) {
 	}
 	var words []string
 	for word, err := range parseWords(line) {
-		var parseErr syntax.ParseError
-		if errors.As(err, &parseErr) {
+		if parseErr, ok := errors.AsType[syntax.ParseError](err); ok {
 			return nil, fmt.Errorf("column %d: %s", parseErr.Pos.Offset()+1, parseErr.Text)
 		}
 		if err != nil {
