@@ -901,6 +901,7 @@ func TestAWorkerSurvivesATaskThatItMayNotRead(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
+	r.put("/crew/status", "") // The worker gets its first task before the master has created this.
 	r.put("/crew/tasks/a-read-only", "")
 	r.send(http.MethodPut, "/acl/crew/tasks/a-read-only", `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`)
 	r.start("worker.sh", "/crew", "sh", "-c", "until [ -e continue ]; do sleep 0.2; done")
