@@ -206,10 +206,11 @@ func TestPipelineTimesOutWhenIdleOrInAPartialLine(t *testing.T) {
 				t.Parallel()
 				s := start(t, func(c *apitest.Config) {
 					c.PipelineIdle, c.BodyTimeout = time.Minute, time.Minute
+					const timeout = 2 * time.Second // long enough for the first line on a busy machine
 					if begun == "" {
-						c.PipelineIdle = 2 * time.Second // long enough for the first line on a busy machine
+						c.PipelineIdle = timeout
 					} else {
-						c.BodyTimeout = 30 * time.Millisecond
+						c.BodyTimeout = timeout
 					}
 				})
 				s.do("PUT /v1/znodes/a")
