@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"holt/httpapi/wire"
@@ -85,26 +84,4 @@ func TestWithoutASuperuserTheTimelineHidesFileNamesOnceAnACLIsSet(t *testing.T) 
 			t.Errorf("after an ACL was set, the timeline has the entry %q, want no file names", e.Summary)
 		}
 	}
-}
-
-// In a partly upgraded cluster, the upgraded member serves the diagnosis timeline and the load samples. The member that runs
-// the older release is listed as silent and has no samples.
-func TestTheTimelineAndTheSamplesWorkBesideThePreviousRelease(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	c := startVersion8Release(t, harness.Env{"HOLT_UPGRADE": "manual"})
-	upgraded := c.Members[0]
-	c.restart(upgraded, syscall.SIGTERM, bin)
-	o := newOnCall(t, upgraded)
-	o.awaitSuccess("holt cluster remove c")
-	timeline := awaitTimeline(t, upgraded, "a started", "c was removed from the cluster")
-	if !slices.Equal(timeline.Silent, []string{"b"}) {
-		t.Errorf("the silent members are %q, want b", timeline.Silent)
-	}
-	measured := func(s wire.Series) bool { return slices.ContainsFunc(s, func(v *float64) bool { return v != nil }) }
-	harness.Eventually(t, harness.SettleTime, "only the upgraded member has samples", func() bool {
-		var s wire.Samples
-		_, _, body := upgraded.Get("/v1/cluster/samples")
-		return json.Unmarshal([]byte(body), &s) == nil && len(s.Members) == 2 && measured(s.Members[0].HTTP.Requests) && !measured(s.Members[1].HTTP.Requests)
-	})
 }

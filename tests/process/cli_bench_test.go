@@ -15,7 +15,7 @@ import (
 )
 
 // BenchmarkCommandLine compares the median time of a holt command, from its start to its exit, with that of etcdctl. Each
-// has a cluster of three members. etcd and etcdctl must be in PATH. If HOLT_TEST_RELEASED names an earlier holt, that is
+// has a cluster of three members. etcd and etcdctl must be in PATH. If HOLT_TEST_PREVIOUS names an earlier holt, that is
 // measured too. The programs alternate, so that all see the same load, and they use each member in turn.
 //
 //	go test -run '^$' -bench CommandLine -benchtime 300x ./tests/process
@@ -29,7 +29,7 @@ func BenchmarkCommandLine(b *testing.B) {
 		{"etcdctl", "etcdctl", startEtcd(b, members)},
 		{"holt", bin.Path, bin.NewCluster(b, members, nil).Start().URLs(0)},
 	}
-	if path := os.Getenv("HOLT_TEST_RELEASED"); path != "" {
+	if path := os.Getenv("HOLT_TEST_PREVIOUS"); path != "" {
 		cluster := bin.NewCluster(b, members, nil)
 		for _, m := range cluster.Members {
 			m.StartAs(nil, path, "serve")

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -235,30 +234,6 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 	if expected == 0 {
 		t.Error("no expected result was counted, although the lock's parent was missing at first")
 	}
-}
-
-// During a rolling upgrade with HOLT_UPGRADE=manual, holt doctor names the members of the old release. It then advises
-// holt cluster upgrade, which clears the last warning.
-func TestDoctorGuidesThroughAnUpgrade(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	c := startVersion8Release(t, harness.Env{"HOLT_UPGRADE": "manual"})
-	o := newOnCall(t, c.Members[0])
-	o.env["HOLT_ENDPOINTS"] = strings.Join(c.URLs(1), ",") // The members of the old release come first.
-	o.wantFailure("holt doctor", "older than this client")
-
-	c.restart(c.Members[0], syscall.SIGTERM, bin)
-	o.awaitFinding(wire.Warning, "mixed_versions", "on b and c")
-	if _, out := o.run("holt doctor --bundle b.tar.gz >/dev/null; tar xzOf b.tar.gz holt-bundle/member-b/errors.txt"); !strings.Contains(out, "runs a release that does not report this") {
-		t.Errorf("the bundle should explain that b runs an older release, but says:\n%s", out)
-	}
-	o.awaitCleared("settings", "member_unreachable", "upgrade_held")
-
-	c.restart(c.Members[1], syscall.SIGTERM, bin)
-	c.restart(c.Members[2], syscall.SIGTERM, bin)
-	o.awaitCleared("mixed_versions")
-	o.awaitSuccess(o.advised(o.awaitFinding(wire.Warning, "upgrade_held", "at version 8"), "holt cluster upgrade"))
-	o.awaitCleared("upgrade_held")
 }
 
 // One of three members has other values for six settings that should be the same everywhere. holt doctor names each

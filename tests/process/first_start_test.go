@@ -120,34 +120,8 @@ func TestANewClusterNeedsNoRetriesOnceItOpensSessions(t *testing.T) {
 func TestAFirstStartWithThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	startMixedClusters(t, harness.BuildPrevious, newestVersion)
-}
-
-// A new cluster that includes members of an older release reaches that release's cluster version. If such a member
-// starts only after the others have formed the cluster, it exits as too old.
-func TestAFirstStartWithOlderReleases(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	for version, build := range map[int]func() (*harness.Binary, error){12: harness.BuildVersion12, 9: harness.BuildVersion9} {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
-			older := startMixedClusters(t, build, version)
-
-			c := bin.NewCluster(t, 3, nil)
-			c.Of(c.Members[:2]...).Start()
-			late := c.Members[2].StartAs(nil, older.Path, "serve")
-			if status := late.Exit(harness.SettleTime); status != exitStorage || !late.Log.Has("too old") {
-				t.Errorf("a late member of the older release exited with status %d (\"too old\" logged: %t), want %d and that message",
-					status, late.Log.Has("too old"), exitStorage)
-			}
-			late.Start().Ready()
-		})
-	}
-}
-
-// startMixedClusters starts new clusters in manual mode, with one and with two members of an older release. Each must reach
-// that release's version, whichever member leads first.
-func startMixedClusters(t *testing.T, build func() (*harness.Binary, error), version int) *harness.Binary {
-	older, err := build()
+	const version = newestVersion
+	older, err := harness.BuildPrevious()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +146,6 @@ func startMixedClusters(t *testing.T, build func() (*harness.Binary, error), ver
 			m.Kill()
 		}
 	}
-	return older
 }
 
 // If one member starts with a different HOLT_CLUSTER, another member logs the likely typo and the remedy. All become

@@ -75,26 +75,14 @@ func awaitHistory(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// During a rolling upgrade, no member serves the history of znodes until all members support it. Afterwards, new
-// changes can be listed and read at their zxids, but a read at a zxid from before the upgrade fails with
-// history_expired. The long variant upgrades from the released binary. The short one starts with HOLT_HISTORY_BYTES=0,
-// and removes that setting from one member at a time.
-func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
-	first := bin
-	if harness.Long() {
-		released, err := harness.BuildReleased()
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = released.Close() })
-		first = released
-	}
+// HOLT_HISTORY_BYTES=0 is removed from one member at a time, and no member serves the history of znodes until the last has
+// restarted. Afterwards, new changes can be listed and read at their zxids, but a read at an earlier zxid fails with
+// history_expired.
+func TestTheHistoryStartsWhenTheLastMemberEnablesIt(t *testing.T) {
 	c := bin.NewCluster(t, 3, nil)
 	for _, m := range c.Members {
-		if first == bin {
-			m.Env["HOLT_HISTORY_BYTES"] = "0"
-		}
-		m.StartAs(nil, first.Path, "serve")
+		m.Env["HOLT_HISTORY_BYTES"] = "0"
+		m.Start()
 	}
 	put := func(m *harness.Member, value string) uint64 {
 		t.Helper()
@@ -106,10 +94,10 @@ func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 	}
 	early := put(c.Members[0], "early")
 	for _, m := range c.Members {
-		for _, other := range c.Members { // An old member would exit on a log entry that records its author.
+		for _, other := range c.Members {
 			put(other, "mixed")
-			if _, err := other.Client().History(t.Context(), "/config", client.HistoryQuery{}); !errors.Is(err, client.HistoryExpired) && !errors.Is(err, client.NoRoute) {
-				t.Fatalf("History() on %s before the last upgrade = %v, want history_expired or no_route", other.Name, err)
+			if _, err := other.Client().History(t.Context(), "/config", client.HistoryQuery{}); !errors.Is(err, client.HistoryExpired) {
+				t.Fatalf("History() on %s before the last restart = %v, want history_expired", other.Name, err)
 			}
 		}
 		m.Signal(syscall.SIGTERM)

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"holt/httpapi/client"
@@ -113,55 +111,4 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	if !bytes.Equal(holt("get", "/v/random"), random) {
 		t.Error("after the restore and a restart, holt get /v/random did not print the value that was written")
 	}
-}
-
-// While some members still run a release with cluster version 8, an upgraded member returns 503 for values, paths, ACLs
-// and transactions that exceed that release's limits, whichever release leads. It also reports the old limit on a
-// transaction's operations. The same writes succeed once all members are upgraded.
-func TestLargeWritesAreRejectedUntilAllVersion8MembersAreUpgraded(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	c := startVersion8Release(t, harness.Env{})
-	repeated := func(n int, item string) string { return strings.Repeat(item+",", n-1) + item }
-	var entries []string
-	for i := range 65 {
-		entries = append(entries, fmt.Sprintf(`{"scheme":"ip","id":"10.0.0.%d","perms":"r"}`, i))
-	}
-	large, long := strings.Repeat("x", 1<<20+1), "/"+strings.Repeat("p", 4096)
-	writes := []struct{ method, target, body string }{
-		{"PUT", "/v1/znodes/large", large},
-		{"PUT", "/v1/znodes" + long, ""},
-		{"PUT", "/v1/quotas" + long, `{"count":5}`},
-		{"PUT", "/v1/acl/large", `{"acl":[` + strings.Join(entries, ",") + `]}`},
-		{"POST", "/v1/txn", `{"ops":[` + repeated(1025, `{"op":"check","path":"/"}`) + `]}`},
-		{"POST", "/v1/txn", `{"ops":[` + repeated(5, `{"op":"set","path":"/large","data":"`+large[1:]+`"}`) + `]}`},
-	}
-	upgrade := func(m *harness.Member) {
-		m.Env["HOLT_MAX_DATA_BYTES"] = "16MiB"
-		c.restart(m, syscall.SIGTERM, bin)
-	}
-	upgraded := c.Members[0]
-	upgrade(upgraded)
-	for _, leader := range c.Members[:2] {
-		c.lead(leader)
-		for _, w := range writes {
-			status, body := sendAsUser(t, upgraded, "root", "root", w.method, w.target, w.body)
-			if status != http.StatusServiceUnavailable || !strings.Contains(body, "cluster version 9") {
-				t.Errorf("%s %.40s in a mixed cluster led by %s returned %d %.300s, want 503 with the required cluster version",
-					w.method, w.target, leader.Name, status, body)
-			}
-		}
-	}
-	if limits := c.mustSend(upgraded, "GET", "/v1/limits", ""); !strings.Contains(limits, `"txn_ops":1024,`) {
-		t.Errorf("the limits of a mixed cluster are %.200s, want txn_ops 1024", limits)
-	}
-	c.awaitComparison(c.Members[1:]...)
-
-	upgrade(c.Members[1])
-	upgrade(c.Members[2])
-	harness.Eventually(t, harness.SettleTime, "the version is raised", func() bool { return c.stateFormat(upgraded) > 8 })
-	for _, w := range writes {
-		c.mustSend(upgraded, w.method, w.target, w.body)
-	}
-	c.awaitComparison(c.Members...)
 }

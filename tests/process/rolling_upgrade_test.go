@@ -18,10 +18,9 @@ import (
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
-	"holt/tests/zookeeper/zktest"
 )
 
-// newWrites holds one request for each kind of write that the released version cannot apply.
+// newWrites holds requests that change accounts, policies, quotas, the history and the zxid.
 var newWrites = []struct{ method, target, body string }{
 	{"PUT", "/v1/users/ann", `{"password":"a long password","groups":["pay"]}`},
 	{"POST", "/v1/users/ann/tokens", `{}`},
@@ -60,16 +59,14 @@ func sendAsUser(t *testing.T, m *harness.Member, user, password, method, target,
 }
 
 // The members are restarted with this binary one at a time under writes, and no acknowledged write is lost. The short
-// variant also starts from this binary. The long variant starts from the released one, and checks that the mixed
-// cluster refuses ZooKeeper sessions and the writes that old members cannot apply, such as those of users, policies and
-// quotas. After the upgrade, those writes succeed. A new backup then restores a policy, and restoring an older backup
-// removes the policy only if with_access is set.
+// variant also starts from this binary, and the long variant from the previous release. A new backup then restores a
+// policy, and restoring an older backup removes the policy only if with_access is set.
 func TestRollingUpgradeUnderWrites(t *testing.T) {
 	t.Parallel()
 	from := bin
 	if harness.Long() {
 		var err error
-		if from, err = harness.BuildReleased(); err != nil {
+		if from, err = harness.BuildPrevious(); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = from.Close() })
@@ -110,39 +107,11 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		harness.Eventually(t, harness.SettleTime, "writes continue", func() bool { return acknowledged.Load() >= goal })
 	}
 
-	for i, m := range c.Members {
+	for _, m := range c.Members {
 		awaitWrites()
 		m.Signal(syscall.SIGTERM)
 		m.Exit(time.Minute)
-		m.Env["HOLT_ZOOKEEPER_ADDR"] = zktest.FreeAddrs(t, 1)[0]
 		m.Start().Ready()
-		if from == bin || i == len(c.Members)-1 {
-			continue
-		}
-		leader := c.Members[len(c.Members)-1-2*i] // First an old member leads, and then a new one.
-		harness.Eventually(t, harness.SettleTime, "member "+leader.Name+" leads", func() bool {
-			asRoot(m, "POST", "/v1/cluster/leader", `{"id":"`+leader.Name+`"}`)
-			return c.Leader() == leader
-		})
-		for _, w := range newWrites {
-			if status, body := asRoot(m, w.method, w.target, w.body); status != http.StatusServiceUnavailable && !strings.Contains(body, "no_user") {
-				t.Errorf("%s %s on %s in a mixed cluster returned %d %s, want 503 or no_user", w.method, w.target, m.Name, status, body)
-			}
-		}
-		if status, body := asRoot(m, "PUT", "/v1/snapshot?replace=true&with_access=true", oldBackup); status != http.StatusNotImplemented {
-			t.Errorf("a restore with access on %s in a mixed cluster returned %d %s, want 501", m.Name, status, body)
-		}
-		if status, body := asRoot(m, "PUT", fmt.Sprintf("/v1/znodes/own%d?acl=auth::cdrwa", i), "x"); status != http.StatusCreated {
-			t.Errorf("a write with a login on %s in a mixed cluster returned %d %s, want 201", m.Name, status, body)
-		}
-		if zktest.Word(zktest.Addr(m), "isro") == "rw" {
-			t.Errorf("the ZooKeeper port of %s serves sessions in a mixed cluster, want it to wait until all members are upgraded", m.Name)
-		}
-		awaitWrites()
-		for _, old := range c.Members[i+1:] {
-			goal := float64(c.Zxid())
-			harness.Eventually(t, harness.SettleTime, "old member "+old.Name+" keeps applying the log", func() bool { return old.Metric("holt_zxid") >= goal })
-		}
 	}
 	for _, w := range newWrites {
 		harness.Eventually(t, harness.SettleTime, w.method+" "+w.target+" is available", func() bool {

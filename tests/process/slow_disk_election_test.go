@@ -88,14 +88,14 @@ func TestFailoverSucceedsWithDiskSyncsOfOneSecond(t *testing.T) {
 	}
 }
 
-// Members are killed at different stages of an election, and switch between this release and the release of cluster
-// version 8. No member restarts in a lower Raft term, and the older release serves the last acknowledged write.
+// Members are killed at different stages of an election, and switch between this release and the previous one.
+// No member restarts in a lower Raft term, and the older release serves the last acknowledged write.
 func TestThePreviousReleaseContinuesAnInterruptedElection(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	needs.Program(t, "strace")
 	const delay = 100 * time.Millisecond
-	c := startVersion8Release(t, harness.Env{"HOLT_UPGRADE": "manual"})
+	c := startPreviousRelease(t, harness.Env{"HOLT_UPGRADE": "manual"})
 	// switchAll kills the members, and starts each one alone to compare its term, which cannot change without a quorum.
 	switchAll := func(running []*harness.Member, binary *harness.Binary) {
 		t.Helper()
