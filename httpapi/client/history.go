@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -57,7 +56,7 @@ type HistoryQuery struct {
 	WithData    bool
 	WithACL     bool
 	Consistency Consistency
-	WithType    bool // include Change.Type, unless the member is too old for that
+	WithType    bool // include Change.Type
 }
 
 // History reads one page of the changes of a persistent znode, newest first. It returns NoNode if the znode does not
@@ -74,12 +73,7 @@ func (c *Client) History(ctx context.Context, path string, want HistoryQuery) (*
 	if want.WithType {
 		v.Set("include", strings.Join(append(v["include"], "type"), ","))
 	}
-	page, err := doJSON[wire.History](ctx, c, &call{method: http.MethodGet, prefix: historyPrefix, path: path, query: v, limit: MaxJSONAnswer})
-	if want.WithType && errors.Is(err, BadArguments) {
-		want.WithType = false
-		return c.History(ctx, path, want)
-	}
-	return page, err
+	return doJSON[wire.History](ctx, c, &call{method: http.MethodGet, prefix: historyPrefix, path: path, query: v, limit: MaxJSONAnswer})
 }
 
 // EraseHistory erases the old values of a znode and, if recursive is set, of its descendants. The current values, the

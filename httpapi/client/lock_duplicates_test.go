@@ -47,26 +47,3 @@ func TestDelayedLockRequestsChangeNothing(t *testing.T) {
 		t.Errorf("found %d lock requests to duplicate, want 2: those of TryLock() and Unlock()", duplicates)
 	}
 }
-
-func TestLockWorksWithAMemberThatRejectsIdempotencyKeys(t *testing.T) {
-	s, c := serve(t)
-	session, err := c.OpenSession(t.Context(), time.Minute)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer session.Leave()
-	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Idempotency-Key") != "" {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusBadRequest)
-			_, _ = w.Write([]byte(`{"status":400,"code":"bad_arguments"}`))
-		}
-	})
-	held, err := session.Mutex("/a").Lock(t.Context())
-	if err != nil {
-		t.Fatalf("Lock() at a member that rejects idempotency keys = %v, want nil", err)
-	}
-	if err := held.Unlock(t.Context()); err != nil {
-		t.Errorf("Unlock() = %v, want nil", err)
-	}
-}

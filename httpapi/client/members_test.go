@@ -73,9 +73,6 @@ func TestATransferWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 	for name, inject := range map[string]func(){
 		"a lost response": func() { s.Lose(1) },
 		"no known winner": func() { s.Node.Fail(apitest.Faults{Change: command.ErrUnknown}) },
-		"an older member that has stopped waiting": func() {
-			s.Node.Fail(apitest.Faults{Change: command.Refuse(command.ChangeUnsafe, "it did not start an election in time, although it may still do so")})
-		},
 	} {
 		inject()
 		before := len(s.Requests())
@@ -83,13 +80,5 @@ func TestATransferWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 		if sent := len(s.Requests()) - before; !errors.Is(err, client.OutcomeUnknown) || sent != 1 {
 			t.Errorf("with %s, Transfer() = %v after %d requests, want outcome_unknown after one", name, err, sent)
 		}
-	}
-}
-
-// A member of an older release responds with 200 whichever member has won.
-func TestATransferSucceedsOnlyIfTheResponseNamesTheRequestedLeader(t *testing.T) {
-	c, _, _ := connectConditioned(t, client.NoSync, "good")
-	if _, err := c.Transfer(t.Context(), "c"); !errors.Is(err, client.OutcomeUnknown) {
-		t.Errorf("Transfer() to c = %v although b leads, want outcome_unknown", err)
 	}
 }

@@ -43,7 +43,7 @@ func (p *Pipeline) connect() error {
 	defer abort(nil)
 	p.noneApplied = false
 	p.mu.Lock()
-	p.sent, p.sentEarlier, p.lines, p.plain = 0, p.inDoubt, 0, p.plainOnly[endpoint]
+	p.sent, p.sentEarlier, p.lines = 0, p.inDoubt, 0
 	p.q.identity = c.credentials.next(p.q.identity, p.sentEarlier > 0)
 	p.mu.Unlock()
 	defer p.clearDoubt() // runs after the sender has stopped
@@ -120,9 +120,6 @@ func (p *Pipeline) roundTrip(ctx context.Context, endpoint string, body io.Reade
 		return noResponseError(p.q, endpoint, false, err)
 	}
 	req.Header.Set("Content-Type", wire.CheckedLines)
-	if p.plainOnly[endpoint] {
-		req.Header.Set("Content-Type", "application/x-ndjson")
-	}
 	res, err := p.q.identity.http.Do(req)
 	if err != nil {
 		p.noneApplied = isDial(err)
@@ -146,9 +143,6 @@ func (p *Pipeline) roundTrip(ctx context.Context, endpoint string, body io.Reade
 		p.mu.Unlock()
 		switch {
 		case c.credentials.replaced(failed, p.q.identity, pinned):
-			return nil
-		case failed.Code() == BadArguments && !p.plainOnly[endpoint]:
-			p.plainOnly[endpoint] = true // If the format was not the problem, the member will repeat the error.
 			return nil
 		case failed.Code() == TooLarge && !p.buffered && !p.c.keyless:
 			p.buffered = true // A proxy rejected the stream, but may accept smaller requests.
@@ -229,7 +223,7 @@ func (p *Pipeline) block(b []byte, size int) (lines []byte, forgotten bool) {
 			return nil, true
 		}
 		p.lines++
-		b = line.append(b, p.lines, p.plain)
+		b = line.append(b, p.lines)
 		p.sent++
 	}
 	p.inDoubt = max(p.inDoubt, p.sent)
@@ -286,11 +280,6 @@ func (p *Pipeline) receive(endpoint string, body io.Reader) error {
 		code := Code(field(rest, `"code":"`))
 		if !ok || code == "" {
 			return invalidResponseError(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q", number, text))
-		}
-		if rest, ok = p.matchResult(rest, code); !ok {
-			e := invalidResponseError(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q, which belongs to another line: a proxy is dropping part of the request", number, text))
-			e.Problem.Detail = "the results do not match the lines"
-			return e
 		}
 		if zxid, err := strconv.ParseUint(field(rest, `"zxid":`), 10, 64); err == nil {
 			p.c.Seen(zxid)

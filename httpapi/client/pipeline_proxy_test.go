@@ -14,9 +14,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
-	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
-	"holt/tests/tier"
 )
 
 // goProxy starts a default httputil.ReverseProxy, which discards the unread request body when the response begins.
@@ -49,18 +47,6 @@ func bufferingProxy(t *testing.T, to string) string {
 	}))
 	t.Cleanup(p.Close)
 	return p.URL
-}
-
-// rejectCheckedLines makes the server reject wire.CheckedLines, as an older release does.
-func rejectCheckedLines(s *clienttest.Server) {
-	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Content-Type") == wire.CheckedLines {
-			_ = http.NewResponseController(w).EnableFullDuplex()
-			w.Header().Set("Connection", "close")
-			w.WriteHeader(http.StatusBadRequest)
-			fmt.Fprint(w, `{"code":"bad_arguments","status":400,"detail":"the body is application/x-ndjson"}`)
-		}
-	})
 }
 
 // line creates a znode whose name and data are its number. Every third line has an id of its own, and every seventh is long.
@@ -116,8 +102,7 @@ func sendAll(t *testing.T, s *clienttest.Server, endpoint string, lines int) (in
 	}
 }
 
-// Every line is applied intact through a proxy that discards parts of the request. Without a proxy, this also holds for
-// a server of an older release, which rejects the format that detects such losses (wire.CheckedLines).
+// Every line is applied intact through a proxy that discards parts of the request.
 func TestPipelineBehindProxies(t *testing.T) {
 	t.Parallel()
 	const lines = 6000
@@ -125,25 +110,17 @@ func TestPipelineBehindProxies(t *testing.T) {
 		"that discards": goProxy,
 		"none":          func(_ *testing.T, to string) string { return to },
 	} {
-		for _, plain := range []bool{false, true} {
-			if plain && name != "none" {
-				continue
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := clienttest.New()
+			t.Cleanup(s.Close)
+			if n, err := sendAll(t, s, proxy(t, s.URL), lines); n != lines || err != nil {
+				t.Errorf("got %d results and %v, want %d and no error", n, err, lines)
 			}
-			t.Run(fmt.Sprintf("%s, plain %v", name, plain), func(t *testing.T) {
-				t.Parallel()
-				s := clienttest.New()
-				t.Cleanup(s.Close)
-				if plain {
-					rejectCheckedLines(s)
-				}
-				if n, err := sendAll(t, s, proxy(t, s.URL), lines); n != lines || err != nil {
-					t.Errorf("got %d results and %v, want %d and no error", n, err, lines)
-				}
-				if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != lines {
-					t.Errorf("the pipeline created %d znodes, want %d", n, lines)
-				}
-			})
-		}
+			if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != lines {
+				t.Errorf("the pipeline created %d znodes, want %d", n, lines)
+			}
+		})
 	}
 }
 
@@ -166,21 +143,5 @@ func TestPipelineBehindABufferingProxy(t *testing.T) {
 		if r, err := p.Receive(); err != nil || r.Code != "ok" {
 			t.Fatalf("line %d: Receive() = %s, %v, want ok", i, r.Text, err)
 		}
-	}
-}
-
-// Behind a proxy that discards parts of the request, every acknowledged line has been applied, even if the server
-// rejects the format that detects such losses (wire.CheckedLines). The pipeline either completes or reports an unknown
-// outcome.
-func TestPlainPipelineBehindAProxyThatDiscards(t *testing.T) {
-	tier.Slow(t)
-	t.Parallel()
-	s := clienttest.New()
-	t.Cleanup(s.Close)
-	rejectCheckedLines(s)
-	const lines = 20_000
-	n, err := sendAll(t, s, goProxy(t, s.URL), lines)
-	if n < lines && client.CodeOf(err) != client.OutcomeUnknown {
-		t.Errorf("got %d results and %v, want all %d results or an unknown outcome", n, err, lines)
 	}
 }

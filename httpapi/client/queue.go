@@ -34,8 +34,7 @@ type ClaimOptions struct {
 	ACL    string        // in the format of Making.ACL
 }
 
-// ClaimItem claims an item of a queue, or returns nil if none is ready. Most programs should use recipes.Queue instead. Like
-// the other calls for queues, it fails with NoRoute on a member that predates them.
+// ClaimItem claims an item of a queue, or returns nil if none is ready. Most programs should use recipes.Queue instead.
 func (c *Client) ClaimItem(ctx context.Context, queue string, how ClaimOptions) (*Claim, error) {
 	q := &call{method: http.MethodPost, prefix: claimsPrefix, path: queue, write: true, limit: MaxJSONAnswer, query: Making{ACL: how.ACL}.query()}
 	q.query.Set("ttl", how.TTL.String())
@@ -52,8 +51,7 @@ func (c *Client) ClaimItem(ctx context.Context, queue string, how ClaimOptions) 
 	if err != nil {
 		return nil, invalidResponseError(q, a.endpoint, a.header, err)
 	}
-	uid := wire.ItemUID(body.ID, body.Path) // Older members do not send it.
-	return &Claim{Path: body.Path, ID: body.ID, UID: uid, Data: data, Attempt: int(body.Attempt), Token: body.FencingToken}, nil
+	return &Claim{Path: body.Path, ID: body.ID, UID: body.UID, Data: data, Attempt: int(body.Attempt), Token: body.FencingToken}, nil
 }
 
 func (q *call) setLabel(text string) {
@@ -115,12 +113,5 @@ func (c *Client) QueueStatus(ctx context.Context, queue, after string, how Consi
 	if after != "" {
 		query.Set("after", after)
 	}
-	status, err := doJSON[wire.Queue](ctx, c, &call{method: http.MethodGet, prefix: queuesPrefix, path: queue, query: query, limit: MaxJSONAnswer})
-	if err != nil {
-		return nil, err
-	}
-	for i, item := range status.Items {
-		status.Items[i].UID = wire.ItemUID(item.ID, item.Path) // Older members do not send it.
-	}
-	return status, nil
+	return doJSON[wire.Queue](ctx, c, &call{method: http.MethodGet, prefix: queuesPrefix, path: queue, query: query, limit: MaxJSONAnswer})
 }

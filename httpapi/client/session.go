@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -84,26 +83,7 @@ func (c *Client) OpenSession(ctx context.Context, timeout time.Duration) (*Sessi
 	if c.key != "" { // Another process may repeat the request, which must then be identical.
 		return c.OpenNamedSession(ctx, "", timeout)
 	}
-	named, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(nil)
-	s, err := c.openSession(named, processName(), timeout, func(err error) {
-		if refusesName(err) {
-			giveUp(err)
-		}
-	})
-	if err != nil && (refusesName(err) || refusesName(context.Cause(named))) {
-		return c.OpenNamedSession(ctx, "", timeout)
-	}
-	return s, err
-}
-
-// nameInRefusal matches the ways in which the releases mention a session's name or its parameter.
-var nameInRefusal = regexp.MustCompile(`session name|session with a name|"name"`)
-
-// refusesName reports whether a session was refused because the cluster is too old for names.
-func refusesName(err error) bool {
-	refusal, ok := errors.AsType[*Error](err)
-	return ok && nameInRefusal.MatchString(refusal.Problem.Detail)
+	return c.OpenNamedSession(ctx, processName(), timeout)
 }
 
 // maxHostBytes leaves room for the process ID in the name of a session.
@@ -125,13 +105,7 @@ func processName() string {
 // OpenNamedSession is like OpenSession, but gives the session a name such as "billing-7", which appears in session
 // listings and lock queues. The name need not be unique and may be empty.
 func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time.Duration) (*Session, error) {
-	return c.openSession(ctx, name, timeout, nil)
-}
-
-// openSession is like OpenNamedSession. onFailure, unless it is nil, receives the error of each failed attempt.
-func (c *Client) openSession(ctx context.Context, name string, timeout time.Duration, onFailure func(error)) (*Session, error) {
 	q := &call{method: http.MethodPost, prefix: sessionsPrefix, query: url.Values{}, write: true, secretKey: true, limit: MaxJSONAnswer}
-	q.onFailure = onFailure
 	if timeout != 0 {
 		q.query.Set("timeout", timeout.String())
 	}

@@ -20,8 +20,6 @@ import (
 // queueLoad is one case of BenchmarkQueue.
 type queueLoad struct {
 	members, workers, items, delayed int
-	// recipe makes the workers list and claim the items themselves, as they do if a member does not serve queues.
-	recipe bool
 }
 
 // maxMeasuredItems bounds the part of a backlog that is worked off.
@@ -31,25 +29,19 @@ const maxMeasuredItems = 2000
 // CPU time per item. The figures exclude the request that adds an item.
 func BenchmarkQueue(b *testing.B) {
 	for _, load := range []queueLoad{
-		{1, 1, 100, 0, false}, {1, 100, 100, 0, false}, {1, 1, 100_000, 0, false}, {1, 100, 100_000, 0, false}, {1, 100, 10_000, 10_000, false},
-		{1, 100, 10_000, 0, false}, {1, 100, 10_000, 0, true}, {3, 100, 10_000, 0, false},
+		{1, 1, 100, 0}, {1, 100, 100, 0}, {1, 1, 100_000, 0}, {1, 100, 100_000, 0}, {1, 100, 10_000, 10_000}, {1, 100, 10_000, 0}, {3, 100, 10_000, 0},
 	} {
 		b.Run(strings.Trim(fmt.Sprintf("%+v", load), "{}"), load.run)
 	}
 }
 
-// queueTransport counts requests, and can refuse the routes of queues without sending them.
+// queueTransport counts requests.
 type queueTransport struct {
 	http.Transport
-	refuse   bool
 	requests atomic.Int64
 }
 
 func (t *queueTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if t.refuse && (strings.HasPrefix(r.URL.Path, "/v1/claims") || strings.HasPrefix(r.URL.Path, "/v1/queues")) {
-		return &http.Response{Request: r, ContentLength: -1, StatusCode: http.StatusNotFound, Header: http.Header{"Holt-Zxid": {"0"}},
-			Body: io.NopCloser(strings.NewReader(`{"code":"no_route"}`))}, nil
-	}
 	t.requests.Add(1)
 	return t.Transport.RoundTrip(r)
 }
@@ -72,7 +64,7 @@ func (load queueLoad) fill(b *testing.B, c *client.Client) {
 func (load queueLoad) run(b *testing.B) {
 	cluster := bin.NewCluster(b, load.members, nil).Start()
 	load.fill(b, cluster.Client(0))
-	transport := &queueTransport{Transport: http.Transport{MaxIdleConnsPerHost: load.workers}, refuse: load.recipe}
+	transport := &queueTransport{Transport: http.Transport{MaxIdleConnsPerHost: load.workers}}
 	defer transport.CloseIdleConnections()
 	var queues []*recipes.Queue
 	for i := range load.workers {

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { versionReader } from "../static/tree/znode/history-diff.js"
-import { page, errorResponse, serverResponse } from "./fake-app.js"
+import { page, serverResponse } from "./fake-app.js"
 
 test("versionReader serves versions from one page of history, and sends another request only for an older version", async (t) => {
   const stretch = [{ zxid: 9, path: "/a/x", data: "new" }, { zxid: 9, path: "/a/y", data_length: 20000 }, { zxid: 5, path: "/a/x", data: "old" }]
@@ -10,14 +10,4 @@ test("versionReader serves versions from one page of history, and sends another 
   const versions = await Promise.all([read("/a/x", 9), read("/a/x", 8), read("/a/y", 9), read("/a/y", 8)])
   assert.deepEqual(versions.map((version) => version.data ?? version.size), ["new", "old", 20000, "oldest"])
   assert.equal(fetch.mock.callCount(), 2, `the number of requests is ${fetch.mock.callCount()}, want 2`)
-})
-
-test("versionReader reads only the size of a large value if the member rejects the max_data parameter", async (t) => {
-  const { app } = page(t, (method, { searchParams }) => {
-    if (searchParams.has("max_data")) return errorResponse(9, 400, "bad_arguments")
-    if (method === "HEAD") return serverResponse(9, "", { headers: { "Znode-Data-Length": "20000", "Znode-Mzxid": "9" } })
-    assert.doesNotMatch(searchParams.get("include"), /data/)
-    return serverResponse(9, { changes: [{ zxid: 9 }] })
-  })
-  assert.deepEqual(await versionReader(app, "/a", () => ({}))("/a", 9), { zxid: 9, size: 20000 })
 })

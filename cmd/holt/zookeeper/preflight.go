@@ -8,8 +8,6 @@ import (
 
 	"holt/cmd/holt/plural"
 	"holt/httpapi/wire"
-	"holt/raftfsm/command"
-	"holt/raftfsm/znode"
 )
 
 // Preflight describes the state that ReadExact found, and everything that would block the switch to holt or behave
@@ -95,19 +93,13 @@ func (p *Preflight) checkServers() {
 	}
 }
 
-// CheckCluster adds the findings that depend on the cluster that will receive the import. Unless limits is nil, it calls CheckPort.
-func (p *Preflight) CheckCluster(cluster *wire.Cluster, limits *wire.Limits) {
-	switch needed := int(command.VersionOf(znode.Version9Rules)); {
-	case cluster.ClusterVersion == 0:
+// CheckCluster adds the findings that depend on the cluster that will receive the import.
+func (p *Preflight) CheckCluster(cluster *wire.Cluster) {
+	if cluster.ClusterVersion == 0 {
 		p.Add(Blocker, "member %s has not caught up, so the cluster's version is unknown; wait until 'holt status' succeeds", cluster.Name)
-	case cluster.ClusterVersion < needed:
-		p.Add(Blocker, "an exact import needs cluster version %d; upgrade every member, and run 'holt cluster upgrade'", needed)
 	}
 	if cluster.QuotaBytes > 0 && p.StateBytes > cluster.QuotaBytes {
 		p.Add(Blocker, "the state needs %d bytes, but HOLT_QUOTA_BYTES is %d", p.StateBytes, cluster.QuotaBytes)
-	}
-	if limits != nil {
-		p.CheckPort(limits)
 	}
 }
 

@@ -16,20 +16,15 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/internal/cleanup"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
 )
 
 const (
-	itemPrefix    = "item-"  // begins the name of every item
-	claimSuffix   = "/taken" // the child of an item that is claimed or held back
-	waitersSuffix = "/line"  // the lock at which workers wait if their member does not serve queues
+	itemPrefix  = "item-"  // begins the name of every item
+	claimSuffix = "/taken" // the child of an item that is claimed or held back
 	// itemPageSize is how many items are listed per request.
 	itemPageSize = 100
 	// itemWait is how long one call waits for an item, before the next takes its place.
 	itemWait = time.Hour
-	// deniedPause follows a wait after which all ready items were denied to the caller. On an older member, such items end
-	// every wait at once.
-	deniedPause = time.Second
 	// waitPerDeniedItem shortens the wait of a consumer that has tried items in vain, because a change of their permissions may
 	// not end it. The rate of its requests thus does not grow with their number.
 	waitPerDeniedItem = 2 * time.Second
@@ -132,10 +127,7 @@ func (q *Queue) Adopt(i *Item) { i.queue = q }
 // claim is like Take, but a late response may have used up any part of the claim's time.
 func (q *Queue) claim(ctx context.Context, within time.Duration) (*Item, error) {
 	if q.RequiredSession == "" {
-		i, err := q.takeWhenReady(ctx, q.idle.Load(), func(*nextWait) (*Item, error) { return q.requestClaim(ctx, within) })
-		if client.CodeOf(err) != client.NoRoute {
-			return i, err
-		}
+		return q.takeWhenReady(ctx, q.idle.Load(), func(*nextWait) (*Item, error) { return q.requestClaim(ctx, within) })
 	}
 	return q.take(ctx, func(i *Item) error {
 		if err := cmp.Or(q.require(ctx, q.path, "", "d"), q.require(ctx, i.Path, "cd", "cd")); err != nil {
@@ -348,10 +340,9 @@ func isDenied(err error, item string) bool {
 
 // take returns the first item for which claim succeeds, and waits if there is none.
 func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error) {
-	waited := false
-	i, err := q.takeWhenReady(ctx, false, func(next *nextWait) (*Item, error) {
+	return q.takeWhenReady(ctx, false, func(next *nextWait) (*Item, error) {
 		denied := 0
-		i, _, err := q.claimFirst(ctx, func(i *Item) error {
+		i, err := q.claimFirst(ctx, func(i *Item) error {
 			err := claim(i)
 			if isDenied(err, i.Path) {
 				denied++
@@ -363,92 +354,48 @@ func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error
 		} else {
 			next.limit = min(time.Duration(denied)*waitPerDeniedItem, itemWait)
 		}
-		if i == nil && err == nil && denied > 0 && waited {
-			background.Sleep(ctx, deniedPause)
-		}
-		waited = true
 		return i, err
 	})
-	if client.CodeOf(err) != client.NoRoute {
-		return i, err
-	}
-	for {
-		if i, err := q.takeInTurn(ctx, claim); i != nil || err != nil {
-			return i, err
-		}
-	}
 }
 
-// takeInTurn waits behind the other workers and then for an item. It returns neither an item nor an error if it loses its
-// turn. If the session has ended, the next request reveals why.
-func (q *Queue) takeInTurn(ctx context.Context, claim func(*Item) error) (*Item, error) {
-	turn, err := q.session.Lock(ctx, q.path+waitersSuffix, client.LockOptions{ACL: q.ACL})
-	if err != nil {
-		return nil, cmp.Or(q.session.Err(), err) // once the session is lost, the outcome of the request no longer matters
-	}
-	defer func() {
-		ctx, cancel := cleanup.Context(ctx)
-		defer cancel()
-		_ = turn.Unlock(ctx) // After an error, the release continues in the background.
-	}()
-	for {
-		i, zxid, err := q.claimFirst(ctx, claim)
-		if i != nil || err != nil {
-			return i, err
-		}
-		if err := q.awaitItem(ctx, turn.Context(), zxid); err != nil {
-			if turn.Context().Err() != nil {
-				return nil, context.Cause(ctx)
-			}
-			return nil, err
-		}
-	}
-}
-
-// claimFirst returns the first item for which claim succeeds. If there is none, it returns the zxid at which it looked.
-func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item, uint64, error) {
+// claimFirst returns the first item for which claim succeeds, or nil.
+func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item, error) {
 	query := client.ChildrenQuery{Prefix: itemPrefix, WithStat: true, Limit: itemPageSize}
-	zxid, conflicts := uint64(0), 0
-	for {
+	for conflicts := 0; ; {
 		page, err := q.session.Client().Children(ctx, q.path, query)
-		switch {
-		case errors.Is(err, client.NoNode):
-			return nil, q.session.Client().Zxid(), nil
-		case err != nil:
-			return nil, 0, err
-		case zxid == 0:
-			zxid = page.Zxid
+		if err != nil {
+			return nil, ignoreCode(err, client.NoNode)
 		}
 		free, next, err := q.readyItems(ctx, page, query.After)
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		for len(free) > 0 {
 			// Workers that lost a race spread out, so that they do not collide again at the next item.
 			n := rand.IntN(min(len(free), 1+2*conflicts))
 			i := &Item{Path: free[n], queue: q}
 			if ctx.Err() != nil {
-				return nil, 0, context.Cause(ctx)
+				return nil, context.Cause(ctx)
 			}
 			switch err := claim(i); {
 			case err == nil:
-				return i, 0, nil
+				return i, nil
 			case isConflict(err):
 				conflicts++
 			case !isDenied(err, i.Path):
-				return nil, 0, err
+				return nil, err
 			}
 			free = slices.Delete(free, n, n+1)
 		}
 		query.After = next
 		if next == "" {
-			return nil, zxid, nil
+			return nil, nil
 		}
 	}
 }
 
 // readyItems returns the paths of the unclaimed items in a page that follows after, and the name that the next page follows.
-// Only a member that serves queues can tell a claim from the other children of an item without a request for each.
+// Only the status of the queue can tell a claim from the other children of an item without a request for each.
 func (q *Queue) readyItems(ctx context.Context, page *client.Page, after string) (paths []string, next string, err error) {
 	for _, child := range page.Children {
 		if child.Stat != nil && child.Stat.NumChildren == 0 {
@@ -460,7 +407,7 @@ func (q *Queue) readyItems(ctx context.Context, page *client.Page, after string)
 	}
 	status, err := q.session.Client().QueueStatus(ctx, q.path, after, client.Local)
 	if err != nil {
-		return paths, page.Next, ignoreCode(err, client.NoRoute)
+		return nil, "", err
 	}
 	paths = nil
 	for _, item := range status.Items {
@@ -469,28 +416,4 @@ func (q *Queue) readyItems(ctx context.Context, page *client.Page, after string)
 		}
 	}
 	return paths, status.Next, nil
-}
-
-// awaitItem waits until an item may have become available after the given zxid, or until the turn is lost.
-func (q *Queue) awaitItem(ctx, turn context.Context, since uint64) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(turn, func() { cancel(context.Cause(turn)) })()
-	options := client.WatchOptions{Paths: []string{q.path}, Recursive: true, Since: &since}
-	for m, err := range q.session.Client().Watch(ctx, options) {
-		if err != nil {
-			return err
-		}
-		if m.Kind == client.Reset {
-			return nil
-		}
-		for _, e := range m.Events {
-			name, child, _ := strings.Cut(strings.TrimPrefix(e.Path, q.path+"/"), "/")
-			added, released := e.Type == "NodeCreated" && child == "", e.Type == "NodeDeleted" && child != ""
-			if strings.HasPrefix(name, itemPrefix) && (added || released) {
-				return nil
-			}
-		}
-	}
-	return context.Cause(ctx)
 }

@@ -49,15 +49,6 @@ func poll[T comparable](t *testing.T, what string, want T, get func() T) {
 	}
 }
 
-// withoutQueueRoutes imitates a member that does not serve queues.
-func withoutQueueRoutes(w http.ResponseWriter, r *http.Request) {
-	if strings.HasPrefix(r.URL.Path, "/v1/queues") || strings.HasPrefix(r.URL.Path, "/v1/claims") {
-		w.Header().Set("Holt-Zxid", "0")
-		w.WriteHeader(http.StatusNotFound)
-		_, _ = io.WriteString(w, `{"code":"no_route"}`)
-	}
-}
-
 // DoneWith deletes a queue item and applies the caller's ops atomically, even if a response is lost. If an op fails, the
 // item is delayed with the reason, and the earlier attempt can no longer finish it.
 func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
@@ -145,44 +136,20 @@ func TestPollingAnEmptyQueueWritesOnlyOnce(t *testing.T) {
 	}
 }
 
-// A worker can take, extend, return and finish an item even if the member lacks the /v1/queues and /v1/claims routes,
-// as in an older release.
-func TestAQueueWorksOnAMemberWithoutItsRoutes(t *testing.T) {
-	s, _, q := queueWith(t, 1)
-	ctx := testContext(t)
-	s.Before(withoutQueueRoutes)
-	item, err := q.Take(ctx, time.Minute)
-	succeed(t, "Take() without the queue routes", err)
-	succeed(t, "Extend() without the queue routes", item.Extend(ctx))
-	succeed(t, "ReturnAfter() without the queue routes", item.ReturnAfter(ctx, time.Second))
-	taken := make(chan error)
-	go func() {
-		item, err = q.Take(ctx, time.Minute)
-		taken <- err
-	}()
-	poll(t, "the existence of the waiting worker's znode /jobs/line", true, func() bool { return exists(s, "/jobs/line") })
-	s.Advance(2 * time.Second)
-	succeed(t, "a waiting Take() without the queue routes", <-taken)
-	succeed(t, "Done() without the queue routes", item.Done(ctx))
-}
-
 // waysToTake are the ways in which a worker gets an item. Only the first leaves the choice to the member.
-var waysToTake = []string{"claim", "required session", "older member", "once"}
+var waysToTake = []string{"claim", "required session", "once"}
 
-func takeBy(t *testing.T, way string, s *clienttest.Server, q *Queue) (*Item, error) {
-	switch way {
-	case "required session":
+func takeBy(t *testing.T, way string, q *Queue) (*Item, error) {
+	if way == "required session" {
 		q.RequiredSession = q.session.Owner
-	case "older member":
-		s.Before(withoutQueueRoutes)
 	}
 	return take(testContext(t), q, way == "once")
 }
 
 // Take skips items whose ACL lacks the create or the delete permission.
 func TestTakeSkipsItemsThatItCannotFinish(t *testing.T) {
-	for _, way := range waysToTake[:3] {
-		s, c, q := queueWith(t, 1)
+	for _, way := range waysToTake[:2] {
+		_, c, q := queueWith(t, 1)
 		first, err := q.TakeOnce(t.Context())
 		must(t, err)
 		var last wire.Enqueued
@@ -190,7 +157,7 @@ func TestTakeSkipsItemsThatItCannotFinish(t *testing.T) {
 			last, err = Enqueue(t.Context(), c, "/jobs", nil, "world:anyone:"+perms)
 			must(t, err)
 		}
-		item, err := takeBy(t, way, s, q)
+		item, err := takeBy(t, way, q)
 		if err != nil || item.UID != last.UID || item.UID == first.UID || first.UID == "" {
 			t.Fatalf("%s: taking an item returned %+v, %v, want %+v with a UID other than the first item's nonempty %q", way, item, err, last, first.UID)
 		}
@@ -202,11 +169,7 @@ func TestTakeClaimsNothingFromAQueueThatDeniesDeletes(t *testing.T) {
 		s, c, q := queueWith(t, 1)
 		_, err := c.SetACL(t.Context(), "/jobs", []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "crw"}}, client.Exists())
 		must(t, err)
-		if way == "older member" {
-			_, err = c.CreateAs(t.Context(), "/jobs"+waitersSuffix, nil, client.Making{})
-			must(t, err)
-		}
-		if item, err := takeBy(t, way, s, q); !errors.Is(err, client.NoAuth) || exists(s, "/jobs/item-0000000000/taken") {
+		if item, err := takeBy(t, way, q); !errors.Is(err, client.NoAuth) || exists(s, "/jobs/item-0000000000/taken") {
 			t.Errorf("%s: taking an item returned %+v, %v with a claim = %t, want no_auth and no claim", way, item, err, exists(s, "/jobs/item-0000000000/taken"))
 		}
 	}
@@ -260,48 +223,6 @@ func TestTheWaitOfAConsumerGrowsWithItsDeniedItems(t *testing.T) {
 	_, err = q.Take(ctx, time.Minute)
 	if got := time.Duration(wait.Load()); got <= waitPerDeniedItem || got > denied*waitPerDeniedItem {
 		t.Errorf("Take() = %v after asking for a long poll of %v, want one of more than %v and at most %v", err, got, waitPerDeniedItem, denied*waitPerDeniedItem)
-	}
-}
-
-// A member of an older release reports an item as ready even if its ACL denies the claim. Take then pauses for at least
-// deniedPause before it asks again.
-func TestDeniedItemsDoNotMakeAWorkerSpinOnAnOlderMember(t *testing.T) {
-	t.Parallel()
-	s, c, q := queueWith(t, 0)
-	_, err := c.CreateAs(t.Context(), "/jobs", nil, client.Making{})
-	must(t, err)
-	_, err = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:r")
-	must(t, err)
-	ctx, cancel := context.WithCancel(testContext(t))
-	var waits atomic.Int64
-	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/queues/jobs" {
-			w.Header().Set("Holt-Zxid", "1")
-			_, _ = io.WriteString(w, `{"path":"/jobs","ready":1}`)
-			if waits.Add(1) == 2 {
-				cancel()
-			}
-		}
-	})
-	q.RequiredSession = q.session.Owner
-	began := time.Now()
-	if _, err := q.Take(ctx, time.Minute); !errors.Is(err, context.Canceled) || time.Since(began) < deniedPause {
-		t.Errorf("Take() = %v after %v, want context.Canceled after a pause of at least %v", err, time.Since(began), deniedPause)
-	}
-}
-
-// If the response to a claim is lost and the retry reaches a member without the queue routes, Take returns an unknown
-// outcome instead of claiming a second item with znode operations.
-func TestTakeDoesNotFallBackAfterAnUnknownOutcome(t *testing.T) {
-	s, _, q := queueWith(t, 2)
-	s.Lose(1)
-	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		if exists(s, "/jobs/item-0000000000/taken") {
-			withoutQueueRoutes(w, r)
-		}
-	})
-	if item, err := q.Take(testContext(t), time.Minute); !errors.Is(err, client.OutcomeUnknown) {
-		t.Errorf("Take() = %+v, %v, want an unknown outcome", item, err)
 	}
 }
 

@@ -444,53 +444,6 @@ func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	succeed(t, "Done() of the returned item", i.Done(ctx))
 }
 
-// On a member without the queue routes, a new item is delivered to one of 20 waiting workers, and only one other worker
-// then opens a watch.
-func TestNewItemWakesOneWaiter(t *testing.T) {
-	s, c := cluster(t)
-	s.Before(withoutQueueRoutes)
-	ctx := testContext(t)
-	const waiting = 20
-	got := make(chan string, waiting)
-	for range waiting {
-		q := NewQueue(session(t, c), "/jobs")
-		go func() {
-			if i, err := q.TakeOnce(ctx); err == nil {
-				got <- string(i.Data)
-			}
-		}()
-	}
-	for {
-		page, err := c.Children(ctx, "/jobs/line", client.ChildrenQuery{})
-		if err == nil && len(page.Children) == waiting {
-			break
-		}
-	}
-	watching := func() (n int) {
-		for _, r := range s.Requests() {
-			if r.URL.Path == "/v1/watch" {
-				n++
-			}
-		}
-		return n
-	}
-	for watching() == 0 {
-		time.Sleep(time.Millisecond)
-	}
-	before := watching()
-	_, err := NewQueue(session(t, c), "/jobs").Put(ctx, []byte("one"))
-	must(t, err)
-	if data := <-got; data != "one" {
-		t.Errorf("the worker received %q, want one", data)
-	}
-	for watching() == before { // the next waiter
-		time.Sleep(time.Millisecond)
-	}
-	if n := watching() - before; n != 1 {
-		t.Errorf("%d waiters were woken, want 1", n)
-	}
-}
-
 // Take and TakeOnce still return the item if their context is canceled while the request that takes it is in flight.
 func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 	s, c := cluster(t)
@@ -595,28 +548,5 @@ func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {
 	})
 	if _, err := NewQueue(s, "/queue").Take(ctx, time.Minute); !errors.Is(err, client.SessionExpired) || client.IsOutage(err) {
 		t.Errorf("Take() = %v with IsOutage() = %t, want session_expired and false", err, client.IsOutage(err))
-	}
-}
-
-// On a member without the queue routes, a waiting Take that is canceled returns context.Canceled although the request
-// that deletes its waiter znode hangs.
-func TestCanceledWorkerDoesNotWaitForAnOutageToEnd(t *testing.T) {
-	t.Parallel()
-	server, c := cluster(t)
-	ctx, cancel := context.WithCancel(testContext(t))
-	defer cancel()
-	outage, endOutage := context.WithTimeout(t.Context(), 20*time.Second)
-	defer endOutage()
-	server.Before(func(w http.ResponseWriter, r *http.Request) {
-		withoutQueueRoutes(w, r)
-		switch {
-		case r.URL.Path == "/v1/watch":
-			cancel()
-		case r.Method == http.MethodDelete:
-			<-outage.Done()
-		}
-	})
-	if _, err := NewQueue(session(t, c), "/queue").Take(ctx, time.Minute); !errors.Is(err, context.Canceled) || outage.Err() != nil {
-		t.Errorf("Take() = %v with the outage ended = %t, want context.Canceled while the outage lasts", err, outage.Err() != nil)
 	}
 }

@@ -171,8 +171,7 @@ func (cmd *accessApplyCmd) printPlan(con *cli.Console, plan *access.Plan) (err e
 // warnAboutPlan gives the warnings of holt policy and holt user add for the plan as a whole, and names the rules that
 // stay in force although the file does not list them.
 func warnAboutPlan(ctx context.Context, c *client.Client, w io.Writer, plan *access.Plan) {
-	cluster, err := c.Cluster(ctx)
-	exposesHistory := err == nil && cluster.ClusterVersion < closedHistoryVersion
+	cluster, _ := c.Cluster(ctx) // It is nil if it is unknown.
 	var added []string
 	for _, step := range plan.Steps {
 		if step.Kind == access.KindUser && step.Action == access.Add {
@@ -182,7 +181,7 @@ func warnAboutPlan(ctx context.Context, c *client.Client, w io.Writer, plan *acc
 			continue
 		}
 		before, after := plan.PoliciesAt(step.Name)
-		survey := policySurvey{path: step.Name, before: before, inherited: after, exposesHistory: exposesHistory}
+		survey := policySurvey{path: step.Name, before: before, inherited: after}
 		if step.Action == access.Remove {
 			survey.warnAboutRemoval(w)
 			continue

@@ -20,8 +20,6 @@ import (
 const (
 	// maxNestedWarnings limits the nested policies that a warning lists.
 	maxNestedWarnings = 20
-	// closedHistoryVersion is the cluster version from which a change of a policy leaves old values closed.
-	closedHistoryVersion = 9
 
 	anyone = "world:anyone"
 )
@@ -63,8 +61,6 @@ type policySurvey struct {
 
 	inherited    *wire.Policy // the policy above the path, or nil
 	inheritedErr error
-
-	exposesHistory bool // whether the cluster version lets new readers see old values
 }
 
 // surveyPolicy never fails, so that a warning cannot prevent the change.
@@ -83,8 +79,7 @@ func surveyPolicy(ctx context.Context, c *client.Client, at string) *policySurve
 	if at != "/" {
 		s.inherited, s.inheritedErr = policyInEffect(ctx, c, path.Dir(at))
 	}
-	cluster, err := c.Cluster(ctx)
-	s.exposesHistory = err == nil && cluster.ClusterVersion < closedHistoryVersion
+	cluster, _ := c.Cluster(ctx)
 	s.lookForZnodes(ctx, c, cluster, client.Linearizable)
 	return s
 }
@@ -125,7 +120,7 @@ func (s *policySurvey) warnAboutSet(w io.Writer, policy *wire.Policy) {
 	}
 	before, after := grantsOf(s.before), grantsOf(policy)
 	replaces := s.before != nil && s.before.Path == s.path
-	if s.hasZnodes || replaces || after[anyone] != 0 || s.exposesHistory { // Giving a team an unused path exposes nothing.
+	if s.hasZnodes || replaces || after[anyone] != 0 { // Giving a team an unused path exposes nothing.
 		s.warnAboutGains(w, before, after)
 	}
 	if !s.hasZnodes && !s.awaitsData {
@@ -171,15 +166,10 @@ func (s *policySurvey) warnIfIncomplete(w io.Writer) bool {
 }
 
 func (s *policySurvey) warnAboutGains(w io.Writer, before, after grants) {
-	var all acl.Perms
 	for _, id := range after.identities() {
 		if gained := after[id] &^ before.of(id); gained != 0 {
-			all |= gained
 			warnLine(w, "%s gains %s on %s and the znodes below it, unless their ACLs deny it", id, describePermissions(gained), s.path)
 		}
-	}
-	if all&acl.Read != 0 && s.exposesHistory {
-		warnLine(w, "below cluster version %d, this also exposes the old and deleted values in the history of %s", closedHistoryVersion, s.path)
 	}
 }
 

@@ -12,7 +12,7 @@ type DocumentFlags struct {
 func (f *DocumentFlags) DocumentClient(c *client.Client) (*client.Client, error) {
 	switch {
 	case client.Slashes(f.Slashes) != client.EscapeSlashes:
-		return c, nil // Older members reject the option, even with its default value.
+		return c, nil
 	case !f.Document:
 		return nil, Usagef("--slashes requires --document")
 	}

@@ -3,12 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -87,25 +85,7 @@ func (f *OpenFlags) OpenSession(ctx context.Context, c *client.Client, timeout t
 	if f.SessionName != nil || f.defaultName == "" {
 		return c.OpenNamedSession(ctx, f.ChosenName(), timeout)
 	}
-	s, err := c.OpenNamedSession(ctx, f.defaultName, timeout)
-	if refusesSessionName(err) {
-		// Session names need cluster version 7, and a name that the user did not ask for must not stop the program.
-		return c.OpenNamedSession(ctx, "", timeout)
-	}
-	return s, err
-}
-
-// nameInRefusal matches the ways in which the releases mention a session's name or its parameter.
-var nameInRefusal = regexp.MustCompile(`session name|session with a name|"name"`)
-
-// refusesSessionName reports whether a session was refused because of its name. Only the detail distinguishes that from the
-// other causes of the same codes, after which a second attempt could wait for another whole timeout.
-func refusesSessionName(err error) bool {
-	refusal, ok := errors.AsType[*client.Error](err)
-	if !ok || refusal.Code() != client.Behind && refusal.Code() != client.BadArguments {
-		return false
-	}
-	return nameInRefusal.MatchString(refusal.Problem.Detail)
+	return c.OpenNamedSession(ctx, f.defaultName, timeout)
 }
 
 // HoldSession keeps a session alive until ctx is cancelled and then closes it. If err is not nil, it closes the session

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi"
@@ -63,7 +62,6 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 	}
 	export := httpapi.NewTreeReader(in, into, int(limits.DataBytes))
 	export.Preserve = cmd.Preserve
-	rules := sync.OnceValue(func() znode.Rules { return clusterRules(ctx, c) })
 	for {
 		n, err := export.Next()
 		if err == io.EOF {
@@ -75,7 +73,7 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 		if err != nil {
 			return err
 		}
-		if n.Type == znode.InferredType || n.Type != znode.NoType && rules() < znode.TypeRules {
+		if n.Type == znode.InferredType {
 			n.Type = znode.NoType
 		}
 		change := cli.TreeChange{Path: n.Path.String(), What: []string{}}

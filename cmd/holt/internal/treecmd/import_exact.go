@@ -117,7 +117,7 @@ func (cmd *Import) checkCluster(ctx context.Context, c *client.Client, report *z
 	if err != nil {
 		return err
 	}
-	report.CheckCluster(cluster, nil)
+	report.CheckCluster(cluster)
 	identities, err := c.WhoAmI(ctx)
 	if err != nil {
 		return err

@@ -23,11 +23,6 @@ interface Opened {
   timeout_ms: number;
 }
 
-/** Reports whether a session was refused because the cluster is too old for names. */
-function refusesName(error: unknown): boolean {
-  return error instanceof HoltError && /session name|session with a name|"name"/.test(error.problem.detail ?? "");
-}
-
 async function renew(cluster: Cluster, session: Opened, limits: Partial<Request>): Promise<Stopwatch> {
   const route = `/v1/sessions/${session.id}/keepalive`;
   return (await cluster.call({ method: "POST", route, renewalTimeout: session.timeout_ms / 4, unqueued: true, ...limits })).sent;
@@ -48,25 +43,16 @@ export class Lease extends Lifetime {
   static async open(closer: Closer, timeout: number, name: string | undefined, limits: Partial<Request>): Promise<Lease> {
     const { cluster } = closer;
     const query = { timeout: `${Math.ceil(timeout)}ms`, name: name ?? cluster.platform.processName };
-    // A name that the program has not asked for must not stop it.
-    const mustDropName = (error: unknown) => query.name !== name && refusesName(error);
-    const onRetry = (error: unknown) => {
-      if (mustDropName(error)) throw error;
-    };
     const patience = Math.min(PATIENCE, Math.max(timeout / 6, TICK));
     for (const began = new Stopwatch(); ; ) {
       try {
-        const request = { method: "POST", route: "/v1/sessions", query, write: true, secretKey: true, patience, onRetry, ...limits };
+        const request = { method: "POST", route: "/v1/sessions", query, write: true, secretKey: true, patience, ...limits };
         const { json, sent, http } = await cluster.call<Opened>(request);
         // A replayed response says nothing about when the session was opened.
         const fresh = !http.header("idempotent-replayed") && sent.elapsed <= json.timeout_ms / 3;
         return new Lease(closer, json, fresh ? sent : await renew(cluster, json, limits));
       } catch (error) {
         limits.signal?.throwIfAborted();
-        if (mustDropName(error)) {
-          query.name = undefined;
-          continue;
-        }
         // An unused session expires by itself, and its key is as secret as its ID.
         if (error instanceof OutcomeUnknown) throw new Unavailable(`cannot open a session: ${messageOf(error.cause)}`, { cause: error.cause });
         // The session has expired if the response took longer than its timeout.

@@ -1,9 +1,7 @@
 // Shows how a znode differs between two states in its history.
 
 import { sameAcl } from "../../connection/acl.js"
-import { asProblem } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
-import { getWithTypes } from "../../connection/types.js"
 import { aclChange } from "../../access/acl-change.js"
 import { aclSummary } from "../../access/acl-editor.js"
 import { dataDiff } from "../../compare/compare-detail.js"
@@ -15,7 +13,7 @@ import { quiet } from "../../widgets/listing.js"
 /** Returns the last change of a znode up to a zxid, with its data, type and ACL, or undefined if none is retained.
  * @param {App} app @param {string} path @param {number} zxid @returns {Promise<HistoryChange | undefined>} */
 export async function versionAt(app, path, zxid, include = "data,acl") {
-  return (await getWithTypes(app.api, "/v1/history", path, { before: zxid + 1, limit: 1, include })).changes[0]
+  return (await app.api.get("/v1/history", path, { query: { before: zxid + 1, limit: 1, include: `${include},type` } })).changes[0]
 }
 
 /** Reads the data of a version of which only the size is known. @param {App} app @param {HistoryChange} brief */
@@ -39,31 +37,14 @@ async function briefChanges(app, path, selection) {
  * @param {App} app
  * @param {string} root
  * @param {() => RequestOptions["query"]} stretch selects the changes; they must begin with the newest that is needed
- * @param {number} [since] the zxid at which the history starts
  * @returns {(path: string, zxid: number) => Promise<HistoryChange | undefined>} */
-export function versionReader(app, root, stretch, since = 0) {
+export function versionReader(app, root, stretch) {
   let changes = /** @type {Promise<HistoryChange[]> | undefined} */ (undefined)
   return async (path, zxid) => {
     changes ??= briefChanges(app, root, stretch()).catch(() => [])
     const listed = (await changes).find((change) => change.path === path && change.zxid <= zxid)
-    try {
-      return listed ?? (await briefChanges(app, path, { before: zxid + 1, limit: 1 }))[0]
-    } catch (err) {
-      if (asProblem(err).code !== "bad_arguments") throw err
-      return briefVersionFromOlderMember(app, path, zxid, since)
-    }
+    return listed ?? (await briefChanges(app, path, { before: zxid + 1, limit: 1 }))[0]
   }
-}
-
-/** Reads a version from a member without the parameter max_data, so a read of the past has to reveal its size.
- * @param {App} app @param {string} path @param {number} zxid @param {number} since */
-async function briefVersionFromOlderMember(app, path, zxid, since) {
-  const url = app.api.url("/v1/znodes", path, { at: Math.max(zxid, since) })
-  const head = await app.api.request("HEAD", url).catch(() => null)
-  const size = Number(head?.headers.get("Znode-Data-Length"))
-  const isLarge = size > MAX_VALUE_BYTES && Number(head?.headers.get("Znode-Mzxid")) <= zxid
-  const version = await versionAt(app, path, zxid, isLarge ? "acl" : undefined)
-  return version && isLarge ? { ...version, size } : version
 }
 
 /** @param {HistoryChange | undefined} version */

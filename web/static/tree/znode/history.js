@@ -73,7 +73,7 @@ function changes(app, path, recursive, onRevert) {
       limit: recursive ? VERSIONS_PER_ROW * batch.rows : batch.rows + 1,
       recursive,
     })
-    const batch = batches.get(page) || { rows: 0, read: versionReader(app, path, stretch, page.since.zxid) }
+    const batch = batches.get(page) || { rows: 0, read: versionReader(app, path, stretch) }
     batches.set(page, batch)
     batch.rows++
     return batch.read

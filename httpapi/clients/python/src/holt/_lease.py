@@ -4,29 +4,18 @@ import contextlib
 import functools
 import math
 import os
-import re
 import threading
 
 from ._closer import Closer
 from ._cluster import PATIENCE, Cluster, Request, Response
 from ._environment import process_name
-from ._errors import BadArguments, HoltError, OutcomeUnknown, SessionExpired, Unavailable, best_cause
+from ._errors import HoltError, OutcomeUnknown, SessionExpired, Unavailable, best_cause
 from ._lifetime import TICK, Lifetime, Stopwatch, log, spawn, wind_down
 
 USABLE_SHARE = 0.95
 """The share of the timeout that the client relies on. The rest allows for clock drift and late timers."""
 EXTRA_RENEWAL_SHARE = 1 / 16
 """The share of the timeout after which an unanswered renewal is sent again, to another member."""
-
-
-def _refuses_name(error: HoltError) -> bool:
-    """Reports whether a session was refused because the cluster is too old for names."""
-    return bool(re.search('session name|session with a name|"name"', str(error.problem.get("detail"))))
-
-
-def _stop_at_refused_name(error: HoltError) -> None:
-    if _refuses_name(error):
-        raise BadArguments(str(error), error.problem)
 
 
 class Lease(Lifetime):
@@ -43,10 +32,6 @@ class Lease(Lifetime):
             try:
                 self._open(parent, timeout, name)
                 break
-            except BadArguments as error:  # A name that the program has not asked for must not stop it.
-                if name is not None or not _refuses_name(error):
-                    raise
-                name = ""
             except SessionExpired:  # The response took longer than the session's timeout.
                 if began.elapsed() >= cluster.timeout:
                     raise
@@ -62,8 +47,6 @@ class Lease(Lifetime):
         patience = min(PATIENCE, max(timeout / 6, TICK))
         request = Request("POST", "/v1/sessions", query=query, write=True, lifetime=parent, patience=patience)
         request.secret_key = True
-        if name is None:
-            request.on_retry = _stop_at_refused_name
         try:
             response = self.cluster.call(request)
         except OutcomeUnknown as error:  # An unused session expires by itself, and its key is as secret as its ID.
