@@ -51,6 +51,7 @@ func withFaultCluster(t *testing.T, cfg raftfsmtest.Config, older []int, test fu
 			a.Watchers = delayedApply{a.Watchers, &w.applyDelay[i]}
 			a.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockSkew[i].Load())) }
 			for _, old := range older {
+				a.OldestVersion = 1
 				if old == i {
 					a.LogVersion = command.VersionOf(znode.Version8Rules)
 				}

@@ -68,7 +68,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 
 func (o *operator) attach(i int) raftfsmtest.Attachment {
 	now := func() time.Time { return time.Now().Add(time.Duration(o.skews[i].Load() + o.slept.Load())) }
-	return raftfsmtest.Attachment{LogVersion: o.version, HoldUpgrade: o.version == command.LogVersion, Now: now}
+	return raftfsmtest.Attachment{LogVersion: o.version, OldestVersion: previousVersion, HoldUpgrade: o.version == command.LogVersion, Now: now}
 }
 
 // work performs one action after another, each under a random fault, until ctx is done.

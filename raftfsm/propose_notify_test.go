@@ -115,7 +115,7 @@ func TestCommitNoticesToAnOlderFollowerAreNotDeferredUntilItIsUpgraded(t *testin
 		versions[i].Store(7)
 	}
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
-		return raftfsmtest.Attachment{LogVersion: uint8(versions[i].Load())}
+		return raftfsmtest.Attachment{LogVersion: uint8(versions[i].Load()), OldestVersion: 1}
 	}}
 	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		follower := onlyFollower(c)

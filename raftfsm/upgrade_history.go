@@ -15,9 +15,9 @@ import (
 // errHistoriesUnknown means that the members' histories could not be compared.
 var errHistoriesUnknown = errors.New("the members' histories could not be compared")
 
-// repairHistories compares the members' histories. If they differ, it returns the commands that discard them all. Every
+// repairHistories compares the given members' histories. If they differ, it returns the commands that discard them all. Every
 // member must run a program without the fault, so that histories that are equal now stay equal.
-func (n *Node) repairHistories(term uint64) (commands [][]byte, err error) {
+func (n *Node) repairHistories(term uint64, members []server) (commands [][]byte, err error) {
 	state := n.progress.latest.Load().state
 	if !state.HistoryMayDiffer() {
 		return nil, nil
@@ -28,7 +28,7 @@ func (n *Node) repairHistories(term uint64) (commands [][]byte, err error) {
 	}
 	digests := n.askDigests(index)
 	differ := false
-	for _, s := range n.servers() {
+	for _, s := range members {
 		theirs, ok := digests[s.Name]
 		if !ok {
 			return nil, fmt.Errorf("%w, because member %s has not caught up", errHistoriesUnknown, s.Name)

@@ -23,15 +23,16 @@ const previousVersion = 8
 type upgradePlan struct {
 	versions []uint8
 	holds    []bool
+	oldest   uint8 // Config.OldestVersion; by default, members serve at any version, as they would before a next one
 }
 
 func newUpgradePlan(members int, version uint8) *upgradePlan {
-	return &upgradePlan{slices.Repeat([]uint8{version}, members), make([]bool, members)}
+	return &upgradePlan{slices.Repeat([]uint8{version}, members), make([]bool, members), 1}
 }
 
 func (p *upgradePlan) config() raftfsmtest.Config {
 	return raftfsmtest.Config{Members: len(p.versions), DigestEvery: round, Attach: func(i int) raftfsmtest.Attachment {
-		return raftfsmtest.Attachment{LogVersion: p.versions[i], HoldUpgrade: p.holds[i], Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
+		return raftfsmtest.Attachment{LogVersion: p.versions[i], OldestVersion: p.oldest, HoldUpgrade: p.holds[i], Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
 	}}
 }
 

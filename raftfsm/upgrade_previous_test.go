@@ -1,14 +1,11 @@
 package raftfsm_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,8 +17,8 @@ import (
 // times, and a log of writes to the imported znodes. In place of a state, it comes with the last value of each of those.
 const folder4e91114Hung = "testdata/folder-4e91114-hung.tar.gz"
 
-// Release 4e91114 loops forever on the data directory of this fixture. Across three starts, with and without
-// HoldUpgrade, the current version keeps all values and a history from zxid 0, and accepts writes.
+// Release 4e91114 loops forever on the data directory of this fixture. Across three starts,
+// the current version keeps all values and a history from zxid 0, and accepts writes.
 func TestADirectoryThatHungAnEarlierReleaseWorks(t *testing.T) {
 	dir, written := unpackFixture(t, folder4e91114Hung)
 	var want map[string]string
@@ -30,62 +27,27 @@ func TestADirectoryThatHungAnEarlierReleaseWorks(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for _, hold := range []bool{true, false, false} {
-		n, f := startFixture(t, dir, raftfsm.Config{HoldUpgrade: hold, SnapshotBytes: 256 << 10})
+	for start := range 3 {
+		n, f := startFixture(t, dir, raftfsm.Config{SnapshotBytes: 256 << 10})
 		s, err := n.Linearizable(ctx)
 		if err != nil {
-			t.Fatalf("Linearizable() with HoldUpgrade = %t returned %v, want nil", hold, err)
+			t.Fatalf("Linearizable() at start %d returned %v, want nil", start, err)
 		}
 		if s.Versions.Since().Zxid != 0 || s.Versions.Bytes() == 0 {
-			t.Errorf("with HoldUpgrade = %t, the history starts at zxid %d and has %d bytes, want a non-empty history from zxid 0", hold, s.Versions.Since().Zxid, s.Versions.Bytes())
+			t.Errorf("at start %d, the history starts at zxid %d and has %d bytes, want a non-empty history from zxid 0", start, s.Versions.Since().Zxid, s.Versions.Bytes())
 		}
 		for p, value := range want {
 			if got := data(s, p); got != value {
-				t.Errorf("with HoldUpgrade = %t, %s holds %d bytes (%.20q), want %d bytes (%.20q)", hold, p, len(got), got, len(value), value)
+				t.Errorf("at start %d, %s holds %d bytes (%.20q), want %d bytes (%.20q)", start, p, len(got), got, len(value), value)
 			}
 			want[p] += "."
 			if _, err := n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.SetOp(path(p), want[p])}}); err != nil {
-				t.Fatalf("with HoldUpgrade = %t, a write to %s returned %v, want nil", hold, p, err)
+				t.Fatalf("at start %d, a write to %s returned %v, want nil", start, p, err)
 			}
 		}
 		if err := errors.Join(n.Close(), f.Close()); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-// With HoldUpgrade, writes and a snapshot leave the cluster version, the state format, the top-level file names and the
-// identity unchanged. This test needs no old binary. TestAClusterGoesBackToThePreviousRelease in package tests shows
-// the same with one.
-func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
-	dir, _ := unpackFixture(t, folder4e91114)
-	describe := func() (names []string, identity []byte) {
-		names, err := filepath.Glob(filepath.Join(dir, "*"))
-		identity, readErr := os.ReadFile(filepath.Join(dir, "identity.json"))
-		if err := errors.Join(err, readErr); err != nil {
-			t.Fatal(err)
-		}
-		return names, bytes.TrimSpace(identity) // The previous release ignores the white space that holds the checksum.
-	}
-	namesBefore, identityBefore := describe()
-	n, f := startFixture(t, dir, raftfsm.Config{HoldUpgrade: true, SnapshotBytes: 64 << 10, Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	s, err := n.Linearizable(ctx)
-	for err == nil && n.Stats().Snapshot.Zxid <= s.Zxid {
-		_, err = n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/filler"), strings.Repeat("x", 16<<10))}})
-	}
-	if err == nil {
-		s, err = n.State()
-	}
-	if err := errors.Join(err, n.Close(), f.Close()); err != nil {
-		t.Fatalf("writing until a snapshot and stopping with HoldUpgrade failed: %v, want no error", err)
-	}
-	if n.ClusterVersion() != previousVersion || s.Format() != previousVersion {
-		t.Errorf("the cluster version is %d and the state format %d, want %d", n.ClusterVersion(), s.Format(), previousVersion)
-	}
-	if names, identity := describe(); !slices.Equal(names, namesBefore) || !bytes.Equal(identity, identityBefore) {
-		t.Errorf("the directory has the files %q and the identity %s; want %q and %s", names, identity, namesBefore, identityBefore)
 	}
 }
 

@@ -21,7 +21,7 @@ type memberVersions []uint8
 
 func (p memberVersions) cluster(every time.Duration) raftfsmtest.Config {
 	return raftfsmtest.Config{DigestEvery: every, Attach: func(i int) raftfsmtest.Attachment {
-		return raftfsmtest.Attachment{LogVersion: p[i]}
+		return raftfsmtest.Attachment{LogVersion: p[i], OldestVersion: 1}
 	}}
 }
 

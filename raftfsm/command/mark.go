@@ -16,6 +16,9 @@ import (
 // A leader uses the features of a version only after every member has reported that it can read that version.
 const LogVersion = 13
 
+// OldestVersion is the oldest cluster version at which this version of holt serves clients.
+const OldestVersion = 13
+
 // beforeRules is the last log version that has only znode.Version2Rules.
 const beforeRules = 2
 

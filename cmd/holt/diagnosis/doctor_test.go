@@ -204,8 +204,9 @@ func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
 func TestFindingsTrackEachStageOfAnUpgrade(t *testing.T) {
 	var upgraded [3]atomic.Bool
 	configure := func(member int, a *raftfsmtest.Attachment) {
+		a.OldestVersion = command.LogVersion - 1
 		if a.HoldUpgrade = upgraded[member].Load(); !a.HoldUpgrade {
-			a.Version, a.LogVersion, a.Inspect = "v1", command.VersionOf(znode.Version8Rules), nil
+			a.Version, a.LogVersion = "v1", command.LogVersion-1
 		}
 	}
 	runScenario(t, raftfsmtest.Config{}, configure, func(c *diagnosedCluster) {

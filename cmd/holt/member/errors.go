@@ -30,7 +30,7 @@ func KindOf(err error) Kind {
 	switch {
 	case errors.As(err, new(transientError)):
 		return Transient
-	case errors.As(err, new(configError)):
+	case errors.As(err, new(configError)), errors.Is(err, raftfsm.ErrOldCluster):
 		return Misconfigured
 	case errors.Is(err, raftfsm.ErrTooOld), errors.Is(err, raftfsm.ErrContradicted), errors.As(err, &store):
 		return Unusable

@@ -44,6 +44,9 @@ func (s *Serve) Run(parsed *kong.Context, version cli.Version, con *cli.Console)
 	log := cli.EscapeControls(os.Stderr)
 	err = member.Run(cfg, member.Process{Version: string(version), Log: log, CheckLog: checkInChild, Fatal: func(why error) {
 		fmt.Fprintln(con.Err, cli.FormatError("serve", why))
+		if member.KindOf(why) == member.Misconfigured { // The data directory is intact.
+			os.Exit(cli.ExitUsage)
+		}
 		os.Exit(cli.ExitUnusable)
 	}})
 	return withOwnerAdvice(cfg.DataDir, err)

@@ -1,0 +1,84 @@
+package raftfsm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"holt/raftfsm/command"
+)
+
+// A member replays a log of any cluster version, but serves no client below Config.OldestVersion. An older cluster is
+// therefore stopped and started as a whole, and its leader raises the version in the entry that opens its term.
+
+// ErrOldCluster stops a member whose cluster stays at a version at which it does not serve.
+var ErrOldCluster = errors.New("this release cannot serve at the cluster's version")
+
+// hasOldRules reports whether this member must not serve its state. Until the log has been replayed, that says nothing about the cluster.
+func (n *Node) hasOldRules() bool { return n.ClusterVersion() < n.cfg.OldestVersion }
+
+// refuseOldCluster stops this member.
+func (n *Node) refuseOldCluster(reason string) error {
+	stopMember(n.log, n.cfg.Fatal, fmt.Errorf("%w, which is below %d, because %s; stop all members, and then start them with this release "+
+		"and without HOLT_UPGRADE=manual", ErrOldCluster, n.cfg.OldestVersion, reason))
+	<-n.stop
+	return command.ErrShuttingDown
+}
+
+// raisingCommands returns the commands with which the leader of term raises an old cluster, or none if the replayed log is not old.
+// It needs only a quorum, so that a lost member cannot keep the data closed. A member of an old release stops at the raise.
+func (n *Node) raisingCommands(term uint64) ([][]byte, error) {
+	if _, err := n.proposeLogCommand(term); err != nil || !n.hasOldRules() { // The empty entry waits for the replay.
+		return nil, err
+	}
+	reports := n.Reports(n.ctx)
+	for name, r := range reports {
+		if r.HoldsUpgrade {
+			return nil, n.refuseOldCluster("member " + name + " holds it there")
+		}
+	}
+	able := slices.DeleteFunc(n.servers(), func(s server) bool { return reports[s.Name].LogVersion < n.cfg.LogVersion })
+	if !n.hasQuorum(able) {
+		return nil, errors.New("no quorum has reported that it supports the newest version")
+	}
+	return n.commandsToRaise(term, command.RulesOf(n.cfg.LogVersion), able)
+}
+
+// hasQuorum reports whether the members include a quorum of the voters.
+func (n *Node) hasQuorum(members []server) bool {
+	return len(votersOf(slices.Clone(members))) > len(n.voters())/2
+}
+
+// watchForOldQuorum stops this member if a quorum runs an old release. It may never catch up with those members, and as their leader
+// it may never commit an entry.
+func (n *Node) watchForOldQuorum() {
+	for n.sleep(reportTimeout) && n.hasOldRules() {
+		reports := n.Reports(n.ctx)
+		old := slices.DeleteFunc(n.servers(), func(s server) bool {
+			r, reported := reports[s.Name]
+			return !reported || r.LogVersion >= n.cfg.OldestVersion
+		})
+		if n.hasQuorum(old) {
+			_ = n.refuseOldCluster("a quorum runs an old release")
+		}
+	}
+}
+
+// awaitServedRules returns nil once this member may propose transactions.
+func (n *Node) awaitServedRules(ctx context.Context, timeUp <-chan struct{}) error {
+	if !n.hasOldRules() {
+		return nil
+	}
+	select {
+	case <-n.caughtUp:
+		return nil
+	case <-n.Sick():
+		return command.ErrSick
+	case <-n.stop:
+		return command.ErrShuttingDown
+	case <-ctx.Done():
+	case <-timeUp:
+	}
+	return command.ErrNoLeader
+}
