@@ -19,10 +19,6 @@ func (a *API) getLimits(req *request) error {
 	req.setOwnZxid()
 	l := a.newestLimits()
 	l.ZooKeeperSessionTimeoutMaxMs = a.cfg.ZooKeeperSessionTimeoutMax.Milliseconds()
-	if now, err := req.current(); err == nil && now.Unchecked().Rules < znode.LargeTxnRules {
-		l.PathBytes, l.DataBytes = znode.LegacyPathBytes, min(l.DataBytes, znode.LegacyDataBytes)
-		l.TxnOps, l.TxnBytes, l.SessionEphemerals = znode.LegacyTxnOps, znode.LegacyTxnBytes, znode.LegacySessionEphemerals
-	}
 	return req.writeValue(http.StatusOK, l)
 }
 

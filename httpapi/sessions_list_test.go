@@ -69,24 +69,6 @@ func TestKeyedSessionOpenIsReplayedFromAnotherAddress(t *testing.T) {
 	s.do("POST /v1/sessions?name=b\nIdempotency-Key: k").fails(422, wire.IdempotencyMismatch)
 }
 
-// At cluster version 6, opening a named session gets 503, and an unnamed one is opened without its address.
-func TestSessionNameAndAddressRequireANewEnoughClusterVersion(t *testing.T) {
-	s := start(t)
-	now, err := s.State()
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := *now
-	old.Rules = znode.Version6Rules
-	s.Fail(apitest.Faults{Old: &old})
-	s.do("POST /v1/sessions?name=a").fails(503, wire.Behind)
-	s.open()
-	s.Fail(apitest.Faults{})
-	if got := read[wire.Session](s.do("GET /v1/sessions/s1").is(200)); got.From != "" {
-		t.Errorf("the session has the address %s, want none at the old cluster version", got.From)
-	}
-}
-
 // GET /v1/sessions sorts and filters correctly at several page sizes, and paging continues even if the last listed
 // session has closed. With include=holds, it summarises each session's ephemerals. Ephemerals that the caller may not
 // read are ignored, and invalid parameters get 400.

@@ -339,34 +339,6 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	}
 }
 
-// At cluster version 7, account changes and ACLs with user or group entries are not proposed. Other writes reach the Raft
-// log with only the identities that an older member can decode.
-func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
-	log := &logRecorder{}
-	s := start(t, withAccounts, func(c *apitest.Config) {
-		log.Proposer, c.Proposer, c.Login.Users = c.Proposer, log, &fakeUsers{of: map[string]string{"fay": "fay"}}
-	})
-	s.do("PUT /v1/znodes/guarded?acl=world:anyone:r").is(201)
-	old := *s.state()
-	old.Rules = znode.Version7Rules
-	s.Fail(apitest.Faults{Old: &old})
-	log.take()
-	s.do("PUT /v1/znodes/a?acl=user:fay:r"+basic("fay")).fails(503, wire.Behind)
-	s.putUser("ann", basic("root"), `{}`).fails(503, wire.Behind)
-	s.do("PUT /v1/tree/a\nContent-Type: application/x-ndjson\n\n" + `{"path":"/a","mode":"persistent","data":"","acl":[{"scheme":"group","id":"g","perms":"r"}]}`)
-	if text := log.take(); text != "" {
-		t.Errorf("after the writes that need cluster version 8, the Raft log has %q, want nothing", text)
-	}
-	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay")).is(201)
-	var logged command.Command
-	if err := logged.Decode([]byte(log.take())); err != nil {
-		t.Fatalf("decoding the logged write failed: %v, want one valid command", err)
-	}
-	if txn := logged.Txns[0]; txn.Who == "" || txn.Who != txn.Who.Legacy() || txn.NeedsSeventhRules() {
-		t.Errorf("the logged transaction is %+v, want one with identities that an older member can decode", txn)
-	}
-}
-
 // A member accepts a new password or token that its local state does not contain yet. Without a leader, a token that
 // the member has not seen gets 503, while known credentials keep working.
 func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {

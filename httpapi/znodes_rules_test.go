@@ -136,8 +136,7 @@ func TestEphemeralPutUpdatesOnlyTheSessionsOwnZnode(t *testing.T) {
 	s.do(put("/lock", bob)).is(200).has("Znode-Ephemeral-Owner", bob.Owner)
 }
 
-// A czxid without a version requires that the znode has not been recreated, and allows its data to have changed. A cluster
-// of an older version rejects this precondition with a retryable error.
+// A czxid without a version requires that the znode has not been recreated, and allows its data to have changed.
 func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201).has("Holt-Zxid", "1")
@@ -152,13 +151,6 @@ func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s.do(txn(`{"op":"check","path":"/","czxid":0}`)).is(200)
 	s.do(txn(`{"op":"delete","path":"/a","czxid":1}`)).is(200)
 	s.do(txn(`{"op":"check","path":"/a","absent":true,"czxid":1}`)).fails(400, wire.BadArguments)
-
-	old := znode.NewMachine().State() // An older member would misread this precondition as a version.
-	s.Fail(apitest.Faults{Old: old})
-	if p := s.do(txn(`{"op":"check","path":"/","czxid":0}`)).fails(503, wire.Behind); !p.Retryable {
-		t.Errorf("an old cluster returned %+v, want a retryable problem", p)
-	}
-	s.do(txn(`{"op":"check","path":"/","version":0,"czxid":0}`)).is(200)
 }
 
 // A session stream that resumes from before the start of the event buffer gets a reset event that lists the one-shot

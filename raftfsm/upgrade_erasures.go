@@ -1,47 +1,23 @@
 package raftfsm
 
 import (
-	"context"
-	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
 
 // An erasure is the only transaction whose effect on the zxid depends on the history: it uses one only if it finds old
 // values and may erase them all. While histories can differ (see upgrade_history.go), it could therefore shift all later
-// zxids on some members, and conditional writes would fail there. This file prevents that for new erasures, and undoes
-// it for those that are already in the log.
+// zxids on some members, and conditional writes would fail there. This file undoes that for the erasures in a
+// log of cluster version 8.
 
 func isErasure(txn *znode.Txn) bool {
 	return len(txn.Ops) == 1 && txn.Ops[0].Kind == znode.EraseHistory
-}
-
-// proposeErasure proposes an erasure in a form that uses a zxid on every member. A transaction with an idempotency key
-// always does so unless it is denied, so this member checks the permissions and then proposes it as the superuser.
-func (n *Node) proposeErasure(ctx context.Context, txn znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
-	read, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-	state, err := n.Linearizable(read)
-	if err != nil {
-		return nil, err
-	}
-	if denial := state.DenyErasure(&txn); denial != nil {
-		return []*znode.Result{denial}, nil
-	}
-	if txn.Who, err = acl.NewWho(acl.ID{Scheme: acl.Super}); err != nil {
-		return nil, err
-	}
-	if txn.Once == nil {
-		txn.Once = znode.NewOnce(rand.Text(), &txn)
-	}
-	return n.propose(ctx, &command.Command{Txns: []znode.Txn{txn}}, timeUp)
 }
 
 // maxErasureTrials limits the erasures in a log whose effect is determined by trial. Each costs one replay of the log.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"holt/raftfsm"
-	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
@@ -160,42 +159,6 @@ func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 			}
 		})
 	}
-}
-
-// At cluster version 8, members may hold different previous values. Erasing a znode's history must use a zxid even if
-// it finds nothing, or the members' zxids would diverge.
-func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
-	plan := newUpgradePlan(3, previousVersion)
-	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
-		awaitClusterVersion(c, previousVersion)
-		mustPropose(t, c, 0, znode.CreateOp(path("/a"), "secret", znode.Persistent))
-		mustPropose(t, c, 0, znode.SetOp(path("/a"), ""))
-		mustPropose(t, c, 0, znode.EraseHistoryOp(path("/a"), false))
-		before := c.Converge().Zxid
-		if got := mustPropose(t, c, 0, znode.EraseHistoryOp(path("/a"), false)).Zxid; got != before+1 {
-			t.Errorf("an erasure that found nothing has the zxid %d, want %d", got, before+1)
-		}
-	})
-}
-
-// At cluster version 8, members may hold different past values. If the ACL of a deleted descendant forbids a recursive
-// erasure of the history, Propose returns NoAuth without adding a log entry.
-func TestADeniedErasureIsNotProposedWhileHistoriesMayDiffer(t *testing.T) {
-	plan := newUpgradePlan(3, previousVersion)
-	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
-		awaitClusterVersion(c, previousVersion)
-		entries, _ := acl.Parse("world:anyone:crwd")
-		list, _ := acl.NewList(entries)
-		mustPropose(t, c, 0, znode.CreateOp(path("/a"), "", znode.Persistent), znode.CreateOp(path("/a/b"), "", znode.Persistent),
-			znode.Op{Kind: znode.Create, Path: path("/a/b/protected"), Data: "secret", ACL: list})
-		mustPropose(t, c, 0, znode.DeleteTreeOp(path("/a/b")))
-		c.Converge()
-		before := c.Node(0).Stats().LastIndex
-		r, err := c.Node(0).Propose(t.Context(), &znode.Txn{Ops: []znode.Op{znode.EraseHistoryOp(path("/a"), true)}})
-		if err != nil || r.Code != znode.NoAuth || r.Ops[0].Path.String() != "/a" || c.Node(0).Stats().LastIndex != before {
-			t.Errorf("Propose() = %+v, %v; the log grew from %d to %d; want NoAuth at /a and no new entry", r, err, before, c.Node(0).Stats().LastIndex)
-		}
-	})
 }
 
 func TestAnErasureThatFindsNothingUsesNoZxidAtTheNewestVersion(t *testing.T) {

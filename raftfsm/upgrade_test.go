@@ -13,7 +13,6 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
-	"holt/tests/tier"
 )
 
 // memberVersions holds the log version that each member will support at its next start.
@@ -103,45 +102,6 @@ func TestARollingUpgradeKeepsTheOldLogVersionUntilTheLastMemberIsUpgraded(t *tes
 		start(2, 2)
 		wantCompared(t, c, 0, 1, 2)
 		c.Converge()
-	})
-}
-
-// The only member that still runs log version 1 is down. The others write nothing newer, and Restore returns
-// ErrOldMember. After that member has been upgraded and has rejoined, its next outage blocks neither digest comparisons
-// nor a restore.
-func TestAMemberThatIsDownBlocksTheUpgrade(t *testing.T) {
-	tier.Slow(t)
-	versions := memberVersions{2, 2, 1}
-	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
-		defer cancel()
-		s, err := c.Node(1).State()
-		if err != nil {
-			t.Fatal(err)
-		}
-		restoring := func() error { _, err := c.Node(1).Restore(ctx, s, true); return err }
-		if err := restoring(); !errors.Is(err, command.ErrOldMember) {
-			t.Errorf("Restore() with an old member = %v, want ErrOldMember", err)
-		}
-		c.Crash(2)
-		for range 5 {
-			mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
-			time.Sleep(time.Minute)
-		}
-		if err := restoring(); !errors.Is(err, command.ErrOldMember) {
-			t.Errorf("Restore() while the old member is down = %v, want ErrOldMember", err)
-		}
-		wantLogVersion(t, c, 1)
-		versions[2] = 2
-		c.Start(2)
-		c.WaitReady()
-		wantCompared(t, c, 0, 1, 2)
-		c.Crash(2)
-		time.Sleep(2 * time.Minute)
-		wantCompared(t, c, 0, 1)
-		if err := restoring(); err != nil {
-			t.Errorf("Restore() after the upgrade = %v, want nil", err)
-		}
 	})
 }
 

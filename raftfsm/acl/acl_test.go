@@ -270,23 +270,6 @@ func TestListsAreLimitedInCountAndSize(t *testing.T) {
 	}
 }
 
-// During an upgrade, the log must receive nothing that an older member cannot decode.
-func TestIdentitiesThatOlderMembersRejectAreRecognized(t *testing.T) {
-	for _, tt := range []struct {
-		ids, size int
-		want      bool
-	}{{64, 10, false}, {65, 10, true}, {4, 1028, false}, {5, 1000, true}} {
-		if got := mustWho(t, subjectsOfSize(tt.ids, tt.size)...).IsLarge(); got != tt.want {
-			t.Errorf("IsLarge() of %d identities of %d bytes = %t, want %t", tt.ids, tt.size, got, tt.want)
-		}
-	}
-	for entry, want := range map[string]bool{OldDigestOf("", "p").String() + ":r": true, "ip:58.0.0.1:r": false} {
-		if got := list(t, entry).NamesExternal(); got != want {
-			t.Errorf("%s: NamesExternal() = %t, want %t", entry, got, want)
-		}
-	}
-}
-
 // A damaged backup or log entry yields an error instead of an ACL or a caller.
 func TestMalformedEncodingsAreRejected(t *testing.T) {
 	entry := func(s Scheme, p Perms, name string) string { return string(appendEntry(nil, s, p, name)) }

@@ -43,23 +43,3 @@ func (id ID) checkUserOrGroup() string {
 		return CheckGroup(id.Name)
 	}
 }
-
-func (e rawEntry) isExternal() bool {
-	if e.scheme == User || e.scheme == Group {
-		return IsPrefixed(e.name)
-	}
-	return e.scheme == SASL || (e.scheme == Digest && strings.HasPrefix(e.name, ":"))
-}
-
-// NamesExternal reports whether the list has an entry for an external identity.
-func (l List) NamesExternal() bool {
-	for e := range rawEntries(l.Encoded()) {
-		if e.isExternal() {
-			return true
-		}
-	}
-	return false
-}
-
-// WithoutExternal returns w without its SASL identities and prefixed names.
-func (w Who) WithoutExternal() Who { return w.without(rawEntry.isExternal) }

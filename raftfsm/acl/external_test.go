@@ -6,8 +6,7 @@ import (
 )
 
 // External identities are SASL principals, and users and groups with a provider's prefix. An ACL entry for one survives
-// encoding and matches only that identity, never a local user or group of the same name. Who.Legacy and
-// Who.WithoutExternal remove external identities from a caller.
+// encoding and matches only that identity, never a local user or group of the same name.
 func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 	ids := []ID{
 		{User, "k8s:system:serviceaccount:pay:billing"},
@@ -25,9 +24,9 @@ func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 			t.Fatalf("Parse() of a list with %s = %v, want nil", id, err)
 		}
 		l, err := NewList(entries)
-		if err != nil || !l.NamesExternal() || l.Allows(local, Read) {
-			t.Fatalf("NewList(%s) = %q, %v, with NamesExternal() = %t and Allows(local names) = %t; want nil, true and false",
-				id, l.Encoded(), err, l.NamesExternal(), l.Allows(local, Read))
+		if err != nil || l.Allows(local, Read) {
+			t.Fatalf("NewList(%s) = %q, %v, with Allows(local names) = %t; want nil and false",
+				id, l.Encoded(), err, l.Allows(local, Read))
 		}
 		if decoded, err := Decode(l.Encoded()); err != nil || decoded != l {
 			t.Errorf("Decode(%s) = %q, %v, want %q", id, decoded.Encoded(), err, l.Encoded())
@@ -37,9 +36,6 @@ func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 			if got := l.Allows(who, Read); got != (other == id) || who.Validate() != nil {
 				t.Errorf("entry %s: Allows(%s) = %t, Validate() = %v, want a valid caller that matches only its own entry", id, other, got, who.Validate())
 			}
-		}
-		if who := callerOf(t, id); who.Legacy() != "" || (who+local).WithoutExternal() != local {
-			t.Errorf("for %s, Legacy() = %q and WithoutExternal() = %q, want an empty caller and %q", id, who.Legacy(), (who + local).WithoutExternal(), local)
 		}
 	}
 }

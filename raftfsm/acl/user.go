@@ -60,16 +60,6 @@ func (e rawEntry) digestUser() (user string, ok bool) {
 	return user, true
 }
 
-// NamesUsers reports whether the list has an entry with the scheme User or Group.
-func (l List) NamesUsers() bool {
-	for e := range rawEntries(l.Encoded()) {
-		if e.scheme == User || e.scheme == Group {
-			return true
-		}
-	}
-	return false
-}
-
 // DigestUsers yields the user name of each digest entry.
 func (l List) DigestUsers() iter.Seq[string] {
 	return func(yield func(string) bool) {
@@ -98,18 +88,6 @@ func (w Who) User() string {
 
 // IsUser reports whether the caller has a verified login with the given name.
 func (w Who) IsUser(name string) bool { return w.matches(rawEntry{scheme: User, name: name}) }
-
-// Legacy returns the identities that a member can decode if it predates the schemes User and Group.
-func (w Who) Legacy() Who {
-	kept := 0
-	return w.without(func(e rawEntry) bool {
-		if e.scheme == User || e.scheme == Group || e.scheme == SASL {
-			return true
-		}
-		kept++
-		return kept > maxLegacyIDs
-	})
-}
 
 // WithoutDigests returns w without the digests of the users for which omit returns true.
 func (w Who) WithoutDigests(omit func(user string) bool) Who {

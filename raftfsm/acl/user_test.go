@@ -24,9 +24,9 @@ func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, err := NewList(entries)
-	if decoded, decodeErr := Decode(l.Encoded()); err != nil || decodeErr != nil || decoded != l || !l.NamesUsers() {
-		t.Fatalf("NewList() = %q, %v, Decode() = %q, %v, and NamesUsers() = %t; want the same list twice, no errors and true",
-			l.Encoded(), err, decoded.Encoded(), decodeErr, l.NamesUsers())
+	if decoded, decodeErr := Decode(l.Encoded()); err != nil || decodeErr != nil || decoded != l {
+		t.Fatalf("NewList() = %q, %v, Decode() = %q, %v; want the same list twice and no errors",
+			l.Encoded(), err, decoded.Encoded(), decodeErr)
 	}
 	for _, c := range []struct {
 		ids  []ID
@@ -85,14 +85,10 @@ func TestWhoUserIsAVerifiedName(t *testing.T) {
 	}
 }
 
-// Who.Legacy drops the user and group identities, and keeps only the first maxLegacyIDs of the others.
 // Who.WithoutDigests drops the digests of the selected users, in both hash formats.
-func TestLegacyAndWithoutDigestsRemoveIdentities(t *testing.T) {
+func TestWithoutDigestsRemovesIdentities(t *testing.T) {
 	ann, oldAnn, bob, ip := DigestOf("ann", "a"), OldDigestOf("ann", "a"), DigestOf("bob", "b"), ID{IP, "10.0.0.1"}
 	w := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, ann, oldAnn, bob, ip, ID{X509, "CN=ann"})
-	if got, want := w.Legacy(), callerOf(t, ann, oldAnn, bob, ip); got != want {
-		t.Errorf("Legacy() = %q, want %q", got, want)
-	}
 	got := w.WithoutDigests(func(user string) bool { return user != "bob" })
 	if want := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, bob, ip, ID{X509, "CN=ann"}); got != want {
 		t.Errorf("WithoutDigests(ann) = %q, want %q", got, want)

@@ -10,17 +10,8 @@ import (
 // MaxIDs limits the number of identities of one caller.
 const MaxIDs = 512
 
-// maxLegacyIDs is the limit of the members that predate the schemes User and Group.
-const maxLegacyIDs = 4
-
 // MaxWhoBytes limits the length of a Who.
 const MaxWhoBytes = 24 * (headBytes + MaxIDBytes)
-
-// The limits of a Who in the log before cluster version 10.
-const (
-	maxSmallIDs      = 64
-	maxSmallWhoBytes = maxLegacyIDs * (headBytes + MaxIDBytes)
-)
 
 // Who holds all identities of a caller except world:anyone, which every caller has. The empty Who is an anonymous
 // caller.
@@ -68,15 +59,6 @@ func NewWho(ids ...ID) (Who, error) {
 
 // Super reports whether the caller is the superuser.
 func (w Who) Super() bool { return w != "" && Scheme(w[0]) == Super }
-
-// IsLarge reports whether w has more or longer identities than a member can decode before cluster version 10.
-func (w Who) IsLarge() bool {
-	count := 0
-	for range rawEntries(string(w)) {
-		count++
-	}
-	return count > maxSmallIDs || len(w) > maxSmallWhoBytes
-}
 
 // IDs yields the identities for display, omitting OldDigest.
 func (w Who) IDs() iter.Seq[ID] {

@@ -7,8 +7,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Each transaction of a command keeps its author in a round trip, and NeedsSeventhRules is true only for a transaction
-// that has one. Decode rejects a malformed author.
+// Each transaction of a command keeps its author in a round trip. Decode rejects a malformed author.
 func TestAuthorsSurviveEncoding(t *testing.T) {
 	ann, bob := znode.NewAuthor("ann", true, netip.IPv6Loopback()), znode.NewAuthor("bob", false, netip.Addr{})
 	var decoded Command // It is reused, as in the state machine.
@@ -22,8 +21,8 @@ func TestAuthorsSurviveEncoding(t *testing.T) {
 			t.Fatalf("authors %q: encoded %d bytes, Size() = %d, Decode() = %v, want a sufficient size and no error", authors, len(b), c.Size(), err)
 		}
 		for i, want := range authors {
-			if txn := &decoded.Txns[i]; txn.Author != want || txn.NeedsSeventhRules() != (want != "") {
-				t.Errorf("transaction %d of %q has the author %q and NeedsSeventhRules() = %t, want %q and %t", i, authors, txn.Author, txn.NeedsSeventhRules(), want, want != "")
+			if txn := &decoded.Txns[i]; txn.Author != want {
+				t.Errorf("transaction %d of %q has the author %q, want %q", i, authors, txn.Author, want)
 			}
 		}
 	}

@@ -37,24 +37,6 @@ func NeedsVersion(since, current znode.Rules) string {
 		"and has started, or with HOLT_UPGRADE=manual after 'holt cluster upgrade'", VersionOf(since), VersionOf(current))
 }
 
-// VersionError means that a transaction was not proposed, because it needs newer rules than those in force.
-type VersionError struct{ Required, Current znode.Rules }
-
-func (e *VersionError) Error() string { return "this operation " + NeedsVersion(e.Required, e.Current) }
-
-// CheckRules returns a *VersionError unless the transactions may enter the log under the current rules.
-func CheckRules(txns []znode.Txn, current znode.Rules) error {
-	if current == znode.NewestRules {
-		return nil
-	}
-	for i := range txns {
-		if required := txns[i].RequiredRules(); required > current {
-			return &VersionError{Required: required, Current: current}
-		}
-	}
-	return nil
-}
-
 // Kinds of command that concern the log itself rather than the tree. The kind is the first byte of a command.
 const (
 	KindMark    = 4

@@ -31,7 +31,7 @@ type RestoreStep struct {
 	GuardAccess bool
 	// Import makes RestoreEnd use znode.Machine.Import. It requires znode.Version9Rules.
 	Import bool
-	// ReturnPolicies makes RestoreEnd use znode.Machine.RestoreReturningPolicies. It requires znode.ReturningPolicyRules.
+	// ReturnPolicies makes RestoreEnd use znode.Machine.RestoreReturningPolicies. It requires znode.Version10Rules.
 	ReturnPolicies bool
 	// Seed makes RestoreEnd use znode.Machine.Seed. It requires znode.SeedRules.
 	Seed bool
@@ -62,8 +62,8 @@ var (
 	ErrDropsAccess = errors.New("the restore would drop policies, accounts or quotas of the backup")
 	// ErrUnreadable means that the members could not decode the state, or that it is not restorable.
 	ErrUnreadable = errors.New("the members cannot read that state")
-	// ErrOldMember means that a member runs a version of holt that does not support restores.
-	ErrOldMember = errors.New("a member is too old for this restore, or has not started since the cluster was created or upgraded")
+	// ErrOldMember means that the backup is of a higher cluster version than the cluster.
+	ErrOldMember = errors.New("the cluster version is too low for this restore")
 )
 
 // Flags of an encoded RestoreStep.

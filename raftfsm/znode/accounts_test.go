@@ -226,18 +226,6 @@ func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
 	}
 }
 
-// A backup (State.Plain) with an ACL of the scheme "user" is labeled with at least Version8Rules, because members of older
-// releases cannot decode that scheme.
-func TestABackupWithAUserACLRequiresVersion8Rules(t *testing.T) {
-	r := accountRig(t)
-	op := create("/a")
-	op.ACL = singleEntryACL(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
-	r.do(op)
-	if r.State().Plain().Rules < Version8Rules {
-		t.Errorf("Plain().Rules = %d, want at least %d", r.State().Plain().Rules, Version8Rules)
-	}
-}
-
 // After random transactions, rollbacks and snapshots, HasDigestEntry reports a user exactly if some znode's ACL has a
 // digest entry for that user.
 func TestTheIndexOfDigestEntriesFollowsTheTree(t *testing.T) {
@@ -307,9 +295,6 @@ func TestTheLastUseOfATokenOnlyAdvances(t *testing.T) {
 	}
 	if dropped := before.AccessDroppedBy(after); dropped != nil {
 		t.Errorf("AccessDroppedBy() = %v for a backup that differs only in the last uses, want nil", dropped)
-	}
-	if plain := after.Plain(); plain.Rules != Version9Rules {
-		t.Errorf("Plain().Rules = %d with recorded token uses, want %d", plain.Rules, Version9Rules)
 	}
 }
 

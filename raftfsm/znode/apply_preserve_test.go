@@ -38,9 +38,6 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	if null.do(set("/a", "")).Ops[0].Znode.Null() {
 		t.Error("setting empty data left the data null")
 	}
-	if got := null.State().Plain().Format(); got != formatOutcomes {
-		t.Errorf("without null data, a backup has the format %d, want %d", got, formatOutcomes)
-	}
 	if !null.do(withNull(set("/a", ""))).Ops[0].Znode.Null() {
 		t.Error("setting null data left the data empty")
 	}
@@ -107,19 +104,12 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 	}
 }
 
-// Version7Rules rejects null data, preserved versions, LiftZxid and TakeOver. NeedsSeventhRules, which keeps a transaction
-// from members before cluster version 8, is true for these and for a session generation.
+// Version7Rules rejects null data, preserved versions, LiftZxid and TakeOver.
 func TestZooKeeperFeaturesRequireVersion8(t *testing.T) {
 	r := newRig(t)
 	r.SetRules(Version7Rules)
 	r.open("ann")
-	if !inGeneration("ann", 1, create("/a")).NeedsSeventhRules() {
-		t.Error("NeedsSeventhRules() = false for a transaction with a generation, want true")
-	}
 	for _, op := range []Op{withNull(create("/a")), preserving("/a", Persistent, false, Preserved{}), LiftZxidOp(99), TakeOverOp(700)} {
-		if !sessionTxn("ann", op).NeedsSeventhRules() {
-			t.Errorf("NeedsSeventhRules() = false for %s, want true", op.Kind)
-		}
 		r.wantTxnRejected(BadArguments, 0, sessionTxn("ann", op))
 	}
 }

@@ -124,8 +124,8 @@ func (s *State) Encode(w io.Writer) error {
 	return e.err
 }
 
-// formatVersion returns the lowest format version that can represent s, so that older members can read it during an
-// upgrade.
+// formatVersion returns the lowest format version that can represent s, so that a snapshot from before a raise
+// can still be read by the release that the cluster may go back to.
 func (s *State) formatVersion() byte {
 	switch {
 	case s.Rules >= TypeRules:

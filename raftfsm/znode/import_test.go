@@ -111,8 +111,8 @@ func TestABackupWithImportedSessionsCanBeRestoredButNotImported(t *testing.T) {
 	plain := decode(t, encode(t, backup.Plain()))
 	r.Restore(plain)
 	r.wantReloadable()
-	if _, _, imported := r.sessions.ImportGap(); plain.Format() >= formatDigest || imported || r.has("/lock/n5") || !r.has("/lock") {
-		t.Errorf("after a restore from format %d, imported sessions = %t, /lock/n5 exists = %t and /lock exists = %t; want a format below %d, false, false and true", plain.Format(), imported, r.has("/lock/n5"), r.has("/lock"), formatDigest)
+	if _, _, imported := r.sessions.ImportGap(); imported || r.has("/lock/n5") || !r.has("/lock") {
+		t.Errorf("after a restore, imported sessions = %t, /lock/n5 exists = %t and /lock exists = %t; want false, false and true", imported, r.has("/lock/n5"), r.has("/lock"))
 	}
 }
 

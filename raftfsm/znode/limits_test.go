@@ -74,37 +74,6 @@ func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 	}
 }
 
-// A backup (State.Plain) is labeled with Version9Rules if a value, path or ACL exceeds the limits of cluster version 8,
-// including those in policies, quotas and watches. Such a state survives a snapshot. A small backup needs only
-// Version2Rules, because a restore uses the oldest format that fits.
-func TestABackupBeyondTheLegacyLimitsRequiresVersion9(t *testing.T) {
-	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
-	for name, txn := range map[string]*Txn{
-		"value":  transaction([]Op{createWith("/a", strings.Repeat("x", MaxDataBytes))}),
-		"path":   transaction([]Op{create(long(MaxPathBytes))}),
-		"ACL":    transaction([]Op{createWithACL("/a", addressList(t, acl.MaxEntries))}),
-		"policy": {Who: superuser, Ops: []Op{SetPolicyOp(path("/a"), addressList(t, 65))}},
-		"quota":  transaction([]Op{SetQuotaOp(path(long(4097)), QuotaLimits{Count: 1, Bytes: 1})}),
-		"watch":  sessionTxn("ann", watch(long(4097), ExistsWatch)),
-	} {
-		r := newRigWith(t, Version9Rules)
-		r.open("ann")
-		if rules := r.State().Plain().Rules; rules != Version2Rules {
-			t.Fatalf("a small backup needs rules %d, want Version2Rules", rules)
-		}
-		if res := r.Apply(r.validated(txn)); res.Code != OK {
-			t.Fatalf("%s: Apply() = %v, want ok", name, res.Code)
-		}
-		plain := r.State().Plain()
-		if plain.Rules != Version9Rules {
-			t.Errorf("%s: the backup needs rules %d, want Version9Rules", name, plain.Rules)
-		}
-		if decode(t, encode(t, plain)).Digest() != plain.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
-			t.Errorf("%s: encoding and decoding changed the digest of the backup or of the full state", name)
-		}
-	}
-}
-
 func TestVersion9RulesRaiseTheLimitOnEphemeralsPerSession(t *testing.T) {
 	for rules, limit := range map[Rules]int{Version8Rules: 10_000, Version9Rules: MaxSessionEphemerals} {
 		r := newRigWith(t, rules)

@@ -335,7 +335,7 @@ func TestARestoreReturnsOnlyPoliciesThatGrantNothingNew(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			build := func(deepest string, texts policies) *rig {
-				r, op := newRigWith(t, ReturningPolicyRules), create(deepest)
+				r, op := newRigWith(t, Version10Rules), create(deepest)
 				op.Parents = true
 				r.do(op)
 				for p, text := range texts {

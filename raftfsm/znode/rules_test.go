@@ -2,11 +2,7 @@ package znode
 
 import (
 	"bytes"
-	"slices"
-	"strings"
 	"testing"
-
-	"holt/raftfsm/acl"
 )
 
 func newRigWithNewestRules(t testing.TB) *rig {
@@ -86,8 +82,8 @@ func TestTheRulesAreInTheState(t *testing.T) {
 	plain, one, other := s.Plain(), FromState(s), FromState(s)
 	one.Restore(s)
 	other.Restore(decode(t, encode(t, plain)))
-	if plain.Format() != 3 || !bytes.Equal(encode(t, one.State()), encode(t, other.State())) {
-		t.Errorf("Plain() has format %d, and restores to the same state as the original = %t, want 3 and true",
+	if plain.Format() != s.Format() || !bytes.Equal(encode(t, one.State()), encode(t, other.State())) {
+		t.Errorf("Plain() has format %d, and restores to the same state as the original = %t, want that of the state and true",
 			plain.Format(), bytes.Equal(encode(t, one.State()), encode(t, other.State())))
 	}
 	r.Restore(old)
@@ -97,47 +93,10 @@ func TestTheRulesAreInTheState(t *testing.T) {
 	checkDamageIsDetected(t, r.encoded())
 }
 
-// The rules are the version of the state machine's behavior. Each kind of op requires the rules that introduced it.
-func TestEveryKindOfOpHasANameAndRequiredRules(t *testing.T) {
-	// The kinds are numbered in the order of their introduction. These are the first ones of their rules.
-	introduced := map[Kind]Rules{Heard: Version3Rules, SetACL: Version5Rules, SetQuota: Version8Rules, RecordTokenUse: Version9Rules, CheckDocument: Version12Rules}
-	want := Version2Rules
+func TestEveryKindOfOpHasAName(t *testing.T) {
 	for kind := Create; kind < kinds; kind++ {
-		want = max(want, introduced[kind])
-		txn := Txn{Ops: []Op{{Kind: kind}}}
-		if got := txn.RequiredRules(); got != want || kind.String() == "" {
-			t.Errorf("kind %d has the name %q and requires rules %d, want a name and rules %d", kind, kind, got, want)
-		}
-	}
-}
-
-// A transaction requires Version10Rules if its caller has more than 64 identities, or if they take more than 4,112
-// bytes, including four bytes before each name. A member of cluster version 9 cannot decode more.
-func TestManyIdentitiesRequireVersion10(t *testing.T) {
-	for _, c := range []struct {
-		count, nameBytes int
-		want             Rules
-	}{{64, 1, AccountRules}, {65, 1, Version10Rules}, {16, 253, AccountRules}, {9, 453, Version10Rules}} {
-		who, err := acl.NewWho(slices.Repeat([]acl.ID{{Scheme: acl.Group, Name: strings.Repeat("g", c.nameBytes)}}, c.count)...)
-		txn := Txn{Who: who, Ops: []Op{create("/a")}}
-		if got := txn.RequiredRules(); err != nil || got != c.want {
-			t.Errorf("%d names of %d bytes: RequiredRules() = %d, %v; want %d", c.count, c.nameBytes, got, err, c.want)
-		}
-	}
-}
-
-// A backup is labeled with Version9Rules if a znode's ACL or a policy names a SASL identity or a single sign-on group.
-func TestABackupThatNamesExternalIdentitiesRequiresVersion9(t *testing.T) {
-	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
-	for _, id := range []acl.ID{{Scheme: acl.SASL, Name: "kafka"}, {Scheme: acl.Group, Name: "sso:pay"}} {
-		l := singleEntryACL(id, acl.All)
-		for _, op := range []Op{{Kind: Put, Path: path("/a"), ACL: l}, SetPolicyOp(path("/a"), l)} {
-			r := accountRig(t)
-			r.Apply(&Txn{Who: super, Ops: []Op{op}})
-			backup := decode(t, encode(t, r.State().Plain()))
-			if backup.Rules != Version9Rules || !backup.namesExternal() {
-				t.Errorf("%s with %s: the backup has rules %d and namesExternal() = %t, want %d and true", op.Kind, id, backup.Rules, backup.namesExternal(), Version9Rules)
-			}
+		if kind.String() == "" {
+			t.Errorf("kind %d has no name", kind)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func openWith(l Label) Op {
 }
 
 // A session keeps its label through writes and snapshots, and the digest covers the label. The label is the client's
-// name and address. A backup (Plain) of such a state still uses format 3.
+// name and address.
 func TestALabelIsPartOfTheState(t *testing.T) {
 	digests := map[Digest]bool{}
 	labels := []Label{{}, {Name: "::1"}, {From: "::1"}, {"büro 7", "10.0.0.7"}}
@@ -24,9 +24,6 @@ func TestALabelIsPartOfTheState(t *testing.T) {
 		s := decode(t, r.encoded())
 		if got := s.Sessions.ByKey(key("ann")).Label; got != l || s.Format() != stateVersion || s.Digest() != r.Digest() {
 			t.Errorf("the label %+v is decoded as %+v, in format %d with the digest %s, want the same label, %d and %s", l, got, s.Format(), s.Digest(), stateVersion, r.Digest())
-		}
-		if plain := decode(t, encode(t, s.Plain())); plain.Format() != 3 {
-			t.Errorf("with the label %+v, Plain() has format %d, want 3, which every member can read", l, plain.Format())
 		}
 		digests[s.Digest()] = true
 		if l.Name != "" && l.From != "" {

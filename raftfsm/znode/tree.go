@@ -23,7 +23,6 @@ type Tree struct {
 	bytes   int64            // total size of the data
 	size    int64            // contribution to the size of the state
 	guarded int              // number of znodes whose ACL is not open
-	nulls   int              // number of znodes whose data is null
 	typed   int              // number of znodes that record a type
 	sum     uint64           // sum of the hashes of all znodes
 	due     sortedSet[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
@@ -92,12 +91,9 @@ func (t *Tree) Bytes() int64 { return t.bytes }
 // Guarded reports whether any znode has an ACL that is not open.
 func (t *Tree) Guarded() bool { return t.guarded > 0 }
 
-// HasNullData reports whether the data of any znode is null.
-func (t *Tree) HasNullData() bool { return t.nulls > 0 }
-
 // Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
-	c := &Tree{znodes: t.znodes.copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, typed: t.typed, sum: t.sum}
+	c := &Tree{znodes: t.znodes.copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, typed: t.typed, sum: t.sum}
 	if t.due != nil {
 		c.due = treeOf(t.due).Copy()
 	}
@@ -216,9 +212,6 @@ func (t *Tree) updateTotals(n *Znode, sign int, cache *hashCache) {
 	t.sum += uint64(sign) * n.hashWith(cache)
 	if !n.acl.IsOpen() {
 		t.guarded += sign
-	}
-	if n.null {
-		t.nulls += sign
 	}
 	if n.valueType != NoType {
 		t.typed += sign
@@ -372,16 +365,4 @@ func (t *Tree) recountDigests(n, old *Znode) {
 		t.countDigests(n.acl, +1)
 		t.countDigests(old.acl, -1)
 	}
-}
-
-// namesUsers reports whether any ACL has an entry with the scheme user or group. It visits every znode.
-func (t *Tree) namesUsers() bool {
-	if t.Guarded() {
-		for n := range t.scan() {
-			if n.acl.NamesUsers() {
-				return true
-			}
-		}
-	}
-	return false
 }

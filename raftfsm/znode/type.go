@@ -73,15 +73,3 @@ func (n *Znode) hasValueOf(op *Op) bool {
 
 // HasTypes reports whether any znode records a type.
 func (t *Tree) HasTypes() bool { return t.typed > 0 }
-
-// WithoutTypes returns a copy of a seed that a cluster without TypeRules can load.
-func (s *State) WithoutTypes() *State {
-	untyped := *s
-	untyped.Tree = emptyTree()
-	for n := range s.Tree.All() {
-		c := *n
-		c.valueType = NoType
-		untyped.Tree.load(&c)
-	}
-	return &untyped
-}

@@ -31,9 +31,6 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 		t.Errorf("with and without a type, the digests are %s and %s and the fingerprints %x and %x, want both pairs to differ",
 			typed.Digest(), other.Digest(), transaction([]Op{op}).Fingerprint(), transaction([]Op{create("/a")}).Fingerprint())
 	}
-	if typed.State().WithoutTypes().Plain().Rules != Version2Rules {
-		t.Errorf("a backup with its types removed needs the rules %d, want Version2Rules", typed.State().WithoutTypes().Plain().Rules)
-	}
 	typed.do(set("/a", "a plain write"))
 	typed.wantRejected(NoNode, "/missing", withType(set("/a", ""), StringType), check("/missing"))
 	other.Restore(decode(t, encode(t, typed.State().Plain())))
@@ -41,11 +38,6 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 		t.Errorf("the restored type is %q, want null", got)
 	}
 	checkDamageIsDetected(t, typed.encoded())
-
-	typed.do(withType(set("/a", ""), InferredType))
-	if rules := typed.State().Plain().Rules; rules != Version2Rules {
-		t.Errorf("a backup without types needs the rules %d, want Version2Rules", rules)
-	}
 }
 
 // Under the rules before TypeRules, a write that gives its value a type, such as null or string, fails with BadArguments.
@@ -53,7 +45,7 @@ func TestTypeIsRejectedBeforeTypeRules(t *testing.T) {
 	m := NewMachine()
 	m.SetRules(TypeRules - 1)
 	txn := transaction([]Op{withType(create("/a"), NullType)})
-	if code := m.Apply(txn).Code; code != BadArguments || txn.RequiredRules() != TypeRules || m.State().Format() != formatDigest {
-		t.Errorf("Apply() returned %v, the required rules %d and the format %d, want BadArguments, TypeRules and formatDigest", code, txn.RequiredRules(), m.State().Format())
+	if code := m.Apply(txn).Code; code != BadArguments || m.State().Format() != formatDigest {
+		t.Errorf("Apply() returned %v and the format %d, want BadArguments and formatDigest", code, m.State().Format())
 	}
 }

@@ -115,7 +115,7 @@ func (v *verifier) trail(n *Znode) {
 func (v *verifier) finish() error {
 	s := v.state
 	v.require(v.tree.sum == s.Tree.sum && v.tree.size == s.Tree.size && v.tree.bytes == s.Tree.bytes, "znodes")
-	v.require(v.tree.guarded == s.Tree.guarded && v.tree.nulls == s.Tree.nulls && v.tree.typed == s.Tree.typed, "znodes")
+	v.require(v.tree.guarded == s.Tree.guarded && v.tree.typed == s.Tree.typed, "znodes")
 	if kept := &s.Versions; kept.Enabled() {
 		for n := range kept.deleted.scan() {
 			v.trail(n)

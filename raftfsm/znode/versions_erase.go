@@ -96,33 +96,3 @@ func (m *Machine) erase(n *Znode, s stamp) {
 	m.addRevision(&t, n, t.advance(n, s, &m.versions))
 	m.replaceTrail(n, &t)
 }
-
-// DenyErasure returns the result with which Apply would deny txn in this state, or nil if the caller may erase. The only
-// op of txn must be an EraseHistoryOp. DenyErasure takes time in proportion to the size of the subtree.
-func (s *State) DenyErasure(txn *Txn) *Result {
-	m := &Machine{tree: s.Tree, policies: s.Policies, versions: s.Versions, caller: txn.Who}
-	op := &txn.Ops[0]
-	rejection, denied := m.denyErase(op.Path, s.Versions.latest(s.Tree, op.Path))
-	for dirs := []Path{op.Path}; op.Recursive && !denied && len(dirs) > 0; {
-		dir := dirs[len(dirs)-1]
-		dirs = dirs[:len(dirs)-1]
-		for child := range s.ChildTimelines(dir) {
-			if child.latest.erasableValues() > 0 {
-				if rejection, denied = m.denyErase(child.Path(), child.latest); denied {
-					rejection.Path, rejection.Denial.Path = op.Path, op.Path // The caller may not be allowed to learn the name.
-					break
-				}
-			}
-			if child.HadChildren() {
-				dirs = append(dirs, child.Path())
-			}
-		}
-	}
-	if !denied {
-		return nil
-	}
-	m.redactResult(&rejection)
-	r := &Result{Zxid: s.Zxid, Ops: []OpResult{rejection}}
-	r.refuse(1)
-	return r
-}

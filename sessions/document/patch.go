@@ -47,8 +47,6 @@ func (e *ConflictError) Error() string {
 // Patch is the difference between two documents with the same root.
 type Patch struct {
 	Base, Document *Tree
-	// WithoutTypes is as in a Planner.
-	WithoutTypes bool
 	// Read returns the znode at a path, or nil if there is none. The error says that the caller may not read it.
 	Read func(znode.Path) (*Live, error)
 	// HasMoreKeys reports whether a znode has more than n persistent children. If it is nil, all children count.
@@ -71,7 +69,6 @@ func (patch Patch) Plan() (*Plan, error) {
 	source := &Tree{Znodes: []Znode{{Path: root, hasChildren: true}}, index: map[znode.Path]int{root: 0}, isJSON: patch.Document.isJSON}
 	p := patchPlanner{Patch: patch, Planner: NewPlanner(source, false), removed: make(map[znode.Path]int64)}
 	p.lost = make(map[znode.Path]znode.DocumentTag)
-	p.Planner.WithoutTypes = patch.WithoutTypes
 	p.plan.live[0] = unread(root)
 	for _, was := range slices.Backward(p.Base.Znodes) {
 		if err := p.remove(&was); err != nil {
@@ -152,7 +149,7 @@ func (p *patchPlanner) mustKeepShape(path znode.Path) bool {
 // isEmptyString reports whether a document shows a znode as "". Without types, so does an empty mapping. The top gets
 // no type when it loses its keys, so it counts only if it has been written.
 func (p *patchPlanner) isEmptyString(live *Live) bool {
-	return live.Data == "" && TypeOf("", live.Type) == znode.StringType && !p.Patch.WithoutTypes &&
+	return live.Data == "" && TypeOf("", live.Type) == znode.StringType &&
 		(live.Path != p.plan.whole.path || live.Tag.Version > 0) && p.mustKeepShape(live.Path) && !p.hasMoreKeys(live, 0)
 }
 
@@ -210,7 +207,7 @@ func (p *patchPlanner) add(wanted Znode) error {
 	case live == nil:
 		p.readParent(wanted.Path.Parent())
 		var m match
-		if p.Base.IsEmpty() && wanted.isValue() && wanted.Data == "" && wanted.imposed == znode.StringType && !p.Patch.WithoutTypes {
+		if p.Base.IsEmpty() && wanted.isValue() && wanted.Data == "" && wanted.imposed == znode.StringType {
 			m.Type = znode.StringType
 		}
 		p.include(wanted, m)
@@ -292,7 +289,7 @@ func (p *patchPlanner) stillHas(live *Live, was *Znode) bool {
 	case read == was.meant:
 		return sameValue(live.Data, was.Data, read)
 	}
-	return live.Data == was.Data && (p.Patch.WithoutTypes || was.imposed == znode.NoType || read == TypeOf(was.Data, was.imposed))
+	return live.Data == was.Data && (was.imposed == znode.NoType || read == TypeOf(was.Data, was.imposed))
 }
 
 // Base returns the base with which a patch to the source makes the changes of the plan. It has the present values of the keys that

@@ -43,7 +43,7 @@ func cutOptions(source string) (text string, options Options, words map[string]b
 			options.Values = Values(word)
 		case "split", "escape":
 			options.Slashes = Slashes(word)
-		case "prune", "swap", "version12":
+		case "prune", "swap":
 			words[word] = true
 		default:
 			return source, options, words
@@ -67,7 +67,6 @@ func planFor(m *znode.Machine, source string) (*Plan, error) {
 	}
 	planner := NewPlanner(tree, words["prune"])
 	planner.Swaps = words["swap"]
-	planner.WithoutTypes = words["version12"]
 	for n := range m.State().Tree.Subtree(top) {
 		planner.Visit(liveOf(n))
 	}
@@ -92,7 +91,7 @@ func commit(m *znode.Machine, plan *Plan, options GuardOptions) *znode.Result {
 func apply(t *testing.T, m *znode.Machine, source string) {
 	t.Helper()
 	plan := mustPlan(t, m, source)
-	r := commit(m, plan, GuardOptions{Whole: true, Documents: true, MaxOps: 10_000})
+	r := commit(m, plan, GuardOptions{Whole: true, MaxOps: 10_000})
 	again := mustPlan(t, m, source)
 	// A parent keeps its data when it loses its children, and only the next write takes that data for a value.
 	again.Steps = slices.DeleteFunc(again.Steps, func(s Step) bool {
@@ -153,8 +152,8 @@ func TestApplyingAPlanGivesTheExpectedDocument(t *testing.T) {
 // document's keys or lists. An unrelated new key makes it fail only if GuardOptions has both Whole and Documents.
 // Checks that do not fit into MaxOps are omitted.
 func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
-	keys := GuardOptions{Documents: true, MaxOps: 100}
-	whole := GuardOptions{Whole: true, Documents: true, MaxOps: 100}
+	keys := GuardOptions{MaxOps: 100}
+	whole := GuardOptions{Whole: true, MaxOps: 100}
 	for _, tt := range []struct {
 		options GuardOptions
 		rival   string
@@ -164,8 +163,6 @@ func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
 		{keys, "{l/1: y}", znode.BadVersion},
 		{keys, "{.: own, new: 1}", znode.OK},
 		{whole, "{new: 1}", znode.BadVersion},
-		{GuardOptions{Whole: true, MaxOps: 100}, "{b: 2}", znode.BadVersion},
-		{GuardOptions{Whole: true, MaxOps: 100}, "{new: 1}", znode.OK},
 		{GuardOptions{MaxOps: 1}, "{b: 2}", znode.OK},
 	} {
 		m := newMachine()

@@ -7,10 +7,6 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// TypeNotStored is the warning for a value that needs a recorded type in a cluster that has none yet.
-const TypeNotStored = "the value will be read with another type, because types are stored only from cluster version 13; " +
-	"write it again after the upgrade"
-
 // Warnings describes the ways in which the next read will contradict the source, or in which a value may lose its protection.
 // policyAt returns the path of the nearest policy, or "". It is called only if the plan both adds and removes znodes.
 func (p *Plan) Warnings(policyAt func(znode.Path) string) []string {
@@ -104,15 +100,13 @@ func (p *Planner) warnOfShape(live *match, wanted *Znode, data string) {
 	}
 }
 
-// warnOfType reports a value that will be read with another type than its author meant. needed is the type that it should record.
-func (p *Planner) warnOfType(live *match, wanted *Znode, data string, needed znode.Type) {
+// warnOfType reports a value that will be read with another type than its author meant.
+func (p *Planner) warnOfType(live *match, wanted *Znode, data string) {
 	if live.Ephemeral || data == "" && p.hidesEmptyData(live, wanted) {
 		return
 	}
 	all := &p.plan.warnings
 	switch read := TypeOf(data, live.nextType); {
-	case needed != live.nextType && read != TypeOf(data, needed):
-		all.add(wanted.Line, TypeNotStored)
 	case wanted.isString && live.exists && data == live.Data && read != TypeOf(data, live.Type) && (data != "" || !live.isParent()):
 		all.add(wanted.Line, "%s keeps its text but changes from a %s to a string; if the document was read as text, as in Go's Document, "+
 			"read it with its types (DocumentJSON), or write it with values=text", wanted.Path, TypeOf(data, live.Type))

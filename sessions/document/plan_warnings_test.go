@@ -46,8 +46,6 @@ func TestAPlanWarnsIfADocumentMayNotReadBackAsIntended(t *testing.T) {
 		{"{}", "a: {.: x}", "not read as a key"},
 		{"{}", "{a: }", "no value"},
 		{"{}", `{"a": None}`, "without quotes"},
-		{"{}", "version12 typed {a: ~, b: {}, c: '77', d: {e: 1}}", `version 13.*\(the first of 3 places\)`},
-		{"{}", "version12 {a: {b: [1]}}", ""},
 
 		{"{a: 1, b: {c: 1}}", "a: 2", ""},
 		{"{a: 1, b: {c: 1}}", "swap a: 2", `/app/b stays.*prune=true$`},

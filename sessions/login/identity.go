@@ -101,7 +101,7 @@ type Identity struct {
 	memberCert *x509.Certificate // set if the client is a member by its peer certificate
 	who        acl.Who           // cached by Who
 
-	sentExpiredJWT bool         // set by ResentPassword
+	sentExpiredJWT bool         // set by ZooKeeperDigest
 	postponed      []credential // digests that take effect once the client is verified; never modified in place
 }
 

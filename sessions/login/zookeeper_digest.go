@@ -13,13 +13,8 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// ResentPassword is like Password, for a protocol whose clients send all their earlier logins again on each new
-// connection, and give up for good if one fails. An expired JWT adds no login, and is not an error.
-func (a *Authenticator) ResentPassword(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
-	return a.logInAgain(ctx, id, a.classify(user, password), from)
-}
-
-// logInAgain is logIn with the rules of ResentPassword. A client that has run for months sends thousands of expired JWTs.
+// logInAgain is logIn for a protocol whose clients send all their earlier logins again on each new connection, and give up
+// for good if one fails. An expired JWT adds no login, and is not an error. A client that has run for months sends thousands.
 func (a *Authenticator) logInAgain(ctx context.Context, id *Identity, p presented, from netip.Addr) error {
 	if a.cfg.JWTs == nil || !IsJWT(p.token) {
 		return a.logIn(ctx, id, p, from, false)
@@ -34,7 +29,7 @@ func (a *Authenticator) logInAgain(ctx context.Context, id *Identity, p presente
 	return nil
 }
 
-// HasOnlyExpiredJWTs reports whether ResentPassword has ignored an expired JWT, and the client has no verified identity.
+// HasOnlyExpiredJWTs reports whether ZooKeeperDigest has ignored an expired JWT, and the client has no verified identity.
 func (id *Identity) HasOnlyExpiredJWTs() bool { return id.sentExpiredJWT && !id.Verified() }
 
 // AwaitsLogin reports whether a login has been tolerated only because a valid one may follow, and none has yet.
@@ -46,7 +41,7 @@ type unusualDigest struct {
 	quotedUser bool   // whether the user is a substitute for a name that is not valid
 }
 
-// ZooKeeperDigest is like ResentPassword, for the credentials of a digest login on the ZooKeeper port. They normally have
+// ZooKeeperDigest is logInAgain for the credentials of a digest login on the ZooKeeper port. They normally have
 // the form user:password, but ZooKeeper accepts any bytes: there may be no colon, no user name or no valid UTF-8. Wherever
 // an unknown user may log in, such a login succeeds and proves the identity that ZooKeeper derives from it.
 func (a *Authenticator) ZooKeeperDigest(ctx context.Context, id *Identity, credentials string, from netip.Addr) error {

@@ -75,7 +75,7 @@ func (s *Service) NoteRevocation(c *Caller, err error) {
 // sessionForLogin returns the caller's session, or nil if a login cannot be recorded in it.
 func (s *Service) sessionForLogin(c *Caller) *znode.Session {
 	state, err := s.reader.State()
-	if err != nil || state.Rules < znode.SessionLoginRules || c.Session == nil {
+	if err != nil || c.Session == nil {
 		return nil
 	}
 	if live := state.Sessions.ByKey(*c.Session); live != nil && s.requireUser(state, live) == nil {

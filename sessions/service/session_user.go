@@ -121,11 +121,8 @@ func LeaseError(l *command.Lease) *Error {
 	return EndedError(l.Reason)
 }
 
-// loginOf describes the caller to an op that opens or takes over a session. It is zero below cluster version 9.
+// loginOf describes the caller to an op that opens or takes over a session.
 func (s *Service) loginOf(c *Caller) znode.Login {
-	if state, err := s.reader.State(); err != nil || state.Rules < znode.SessionLoginRules {
-		return znode.Login{}
-	}
 	return znode.Login{User: c.Identity.SessionUser(), Await: s.RequireLogin(c) != nil}
 }
 

@@ -28,9 +28,6 @@ func (v View) Totals() Totals {
 	}
 }
 
-// Rules returns the rules that the cluster applies to the next transaction.
-func (v View) Rules() znode.Rules { return v.state.Rules }
-
 // Guarded reports whether any znode has an ACL or any policy exists. If not, every caller may read every znode.
 func (v View) Guarded() bool { return v.state.Guarded() || v.selection != nil }
 

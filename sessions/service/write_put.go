@@ -90,7 +90,7 @@ func (g *guardedTxn) guard(v View, put *znode.Op, found foundZnode, isSecret, ma
 	case n == nil:
 		g.needsLatest = g.needsLatest || !v.canCreate(put.Path)
 		return create
-	case v.Rules() >= znode.AnyVersionRules:
+	default:
 		return setOnCzxid(put, n)
 	}
 	return *put

@@ -328,8 +328,8 @@ func TestTheNewestJWTOfAUserPrevailsInAnyOrder(t *testing.T) {
 	for range 2 {
 		var id login.Identity
 		for _, token := range slices.Repeat(tokens, 3) {
-			if err := m.ResentPassword(t.Context(), &id, "x", token, netip.Addr{}); err != nil {
-				t.Fatalf("ResentPassword() = %v, want nil", err)
+			if err := m.ZooKeeperDigest(t.Context(), &id, "x:"+token, netip.Addr{}); err != nil {
+				t.Fatalf("ZooKeeperDigest() = %v, want nil", err)
 			}
 		}
 		if got, want := identities(&id), "user:sso:ann group:sso:pay"; got != want || m.failures != 0 {
@@ -338,8 +338,8 @@ func TestTheNewestJWTOfAUserPrevailsInAnyOrder(t *testing.T) {
 		slices.Reverse(tokens)
 	}
 	forged := jwttest.NewKey("k").Sign("ann", nil)
-	if err := m.ResentPassword(t.Context(), new(login.Identity), "x", forged, netip.Addr{}); err == nil || m.failures != 1 {
-		t.Errorf("a forged JWT: ResentPassword() = %v with %d failed logins, want an error and 1", err, m.failures)
+	if err := m.ZooKeeperDigest(t.Context(), new(login.Identity), "x:"+forged, netip.Addr{}); err == nil || m.failures != 1 {
+		t.Errorf("a forged JWT: ZooKeeperDigest() = %v with %d failed logins, want an error and 1", err, m.failures)
 	}
 }
 

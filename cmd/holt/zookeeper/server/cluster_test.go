@@ -27,7 +27,6 @@ type setup struct {
 	capacity   raftfsm.Capacity
 	service    func(*service.Config)
 	logsErrors bool
-	logVersion uint8 // 0 selects the newest
 	server     func(*Config)
 	listener   func(context.Context, net.Listener) net.Listener
 	watchers   func(member int, hub raftfsm.Watchers) raftfsm.Watchers
@@ -83,9 +82,6 @@ func withCluster(t *testing.T, s setup, scenario func(*testing.T, *testCluster))
 		s.raft.Members, s.raft.Attach = max(1, s.raft.Members), c.attach
 		c.Cluster = raftfsmtest.New(t, s.raft)
 		c.WaitReady()
-		for i := range c.Len() {
-			c.Eventually("the rules are in force", func() bool { return c.members[i].service.RequireRules("", znode.Version8Rules) == nil })
-		}
 		scenario(t, c)
 		if strings.Contains(c.log.String(), "level=ERROR") && !s.logsErrors {
 			t.Error("the server logged a line with level=ERROR, want none; its log follows")
@@ -128,7 +124,7 @@ func (c *testCluster) attach(i int) raftfsmtest.Attachment {
 	if c.setup.watchers != nil {
 		watchers = c.setup.watchers(i, hub)
 	}
-	return raftfsmtest.Attachment{Watchers: watchers, Sessions: leases, Capacity: c.setup.capacity, LogVersion: c.setup.logVersion, Opened: opened, Closed: func() {
+	return raftfsmtest.Attachment{Watchers: watchers, Sessions: leases, Capacity: c.setup.capacity, Opened: opened, Closed: func() {
 		m.server.Close()
 		hub.Close()
 		leases.Close()

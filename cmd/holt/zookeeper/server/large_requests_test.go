@@ -8,22 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/service"
 	"holt/tests/tier"
 )
-
-// withNewestVersion is like withCluster, but waits until every member accepts large requests.
-func withNewestVersion(t *testing.T, s setup, scenario func(*testing.T, *testCluster)) {
-	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
-		for i := range cluster.Len() {
-			cluster.Eventually("the version is raised", func() bool { return cluster.members[i].service.RequireRules("", znode.Version9Rules) == nil })
-		}
-		scenario(t, cluster)
-	})
-}
 
 func withLargestValues(s setup) setup {
 	s.service = func(c *service.Config) { c.MaxDataBytes = znode.MaxDataBytes }
@@ -51,7 +40,7 @@ func addressACL(entries int) encoded {
 // whole request. ClickHouse creates a znode for each partition in one multi, and deletes a table's blocks in another.
 func TestAMultiIsLimitedOnlyByTheSizeOfARequest(t *testing.T) {
 	tier.Slow(t)
-	withNewestVersion(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		const n = 5000
 		block := func(i int) string { return fmt.Sprintf("/blocks/202612_%020d_%019d", i, i) }
 		creates, deletes := itemsOf(n, func(i int) encoded { return create(block(i), 0) }), itemsOf(n, func(i int) encoded { return del(block(i)) })
@@ -81,7 +70,7 @@ func TestAMultiIsLimitedOnlyByTheSizeOfARequest(t *testing.T) {
 // A multi whose end marker is missing gets MarshallingError and is not applied, whether it has maxShortItems ops or one
 // more.
 func TestALongMultiThatIsCutShortAppliesNothing(t *testing.T) {
-	withNewestVersion(t, setup{}, func(t *testing.T, cluster *testCluster) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
 		for _, n := range []int{maxShortItems, maxShortItems + 1} {
 			whole := multi(opMulti, itemsOf(n, func(i int) encoded { return create(fmt.Sprint("/", i), 0) })...)
@@ -94,7 +83,7 @@ func TestALongMultiThatIsCutShortAppliesNothing(t *testing.T) {
 // While the member's limit on the ops of multis in flight is used up, a multi of 2,000 ops waits and a multi of one op
 // succeeds.
 func TestALongMultiWaitsForMemoryWhileShortOnesProceed(t *testing.T) {
-	withNewestVersion(t, setup{}, func(t *testing.T, cluster *testCluster) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		table, long, short := cluster.members[0].service.Limits(), cluster.connect(0), cluster.connect(0)
 		var elsewhere limits.Claim
 		table.Open(&elsewhere, cluster.members[0].server.sessionConns()[0].caller.Client(), time.Now())
@@ -114,7 +103,7 @@ func TestALongMultiWaitsForMemoryWhileShortOnesProceed(t *testing.T) {
 // A path of MaxPathBytes and an ACL of 1,024 entries work, but 1,025 entries are rejected. Dubbo stores whole URLs in the
 // names of znodes, and an allow list of addresses can be long.
 func TestLongPathsAndACLsAreAccepted(t *testing.T) {
-	withNewestVersion(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		path, c := "/"+strings.Repeat("x", znode.MaxPathBytes-1), cluster.connect(1)
 		c.expect(codeNoNode, watching(opExists, path))
 		cluster.connect(2).ok(opCreate, path, "data", addressACL(1024), 0)
@@ -131,7 +120,7 @@ func TestLongPathsAndACLsAreAccepted(t *testing.T) {
 // connection.
 func TestTheRequestSizeLimitGrowsWithTheDataLimit(t *testing.T) {
 	tier.Slow(t)
-	withNewestVersion(t, withLargestValues(setup{}), func(t *testing.T, cluster *testCluster) {
+	withCluster(t, withLargestValues(setup{}), func(t *testing.T, cluster *testCluster) {
 		c, largest := cluster.connect(0), strings.Repeat("x", znode.MaxDataBytes)
 		// The read is between two writes, so it is applied as a transaction of their batch.
 		c.ok(opCreate, "/large", largest, openACL, 0)
@@ -156,40 +145,11 @@ func TestTheRequestSizeLimitGrowsWithTheDataLimit(t *testing.T) {
 	})
 }
 
-// At cluster version 8, writes that exceed that version's limits on ops, data, paths or ACLs are rejected without being
-// proposed, because a member of that version would stop at such an entry. A read of a long path between two writes
-// still gets NoNode.
-func TestLargeWritesAreRejectedBeforeClusterVersion9(t *testing.T) {
-	withCluster(t, withLargestValues(setup{logVersion: command.VersionOf(znode.Version8Rules)}), func(t *testing.T, cluster *testCluster) {
-		c, member, long := cluster.connect(0), cluster.members[0], "/"+strings.Repeat("x", 4096)
-		mib := strings.Repeat("x", 1<<20)
-		c.ok(multi(opMulti, slices.Repeat([]encoded{set("/", "")}, 1024)...))
-		proposals := member.proposals.Load()
-		for _, request := range []encoded{
-			multi(opMulti, slices.Repeat([]encoded{set("/", "")}, 1025)...), multi(opMulti, slices.Repeat([]encoded{set("/", mib)}, 5)...),
-			set("/", mib+"x"), create(long, 0), del(long), encode(opSetACL, "/", addressACL(65), -1),
-		} {
-			c.expect(codeBadArguments, request)
-		}
-		// The op that makes this multi fail would be one too many.
-		c.expect(codeBadArguments, multi(opMulti, append(slices.Repeat([]encoded{set("/", "")}, 1024), del("invalid"))...))
-		want(t, "proposals after the rejected writes", member.proposals.Load(), proposals)
-		cluster.wantLogged("cluster version 9")
-
-		c.send(set("/", "a"), get(long), set("/", "b"))
-		for _, result := range []code{codeOK, codeNoNode, codeOK} {
-			c.wantResponse(result)
-		}
-		_, err := member.service.Write(t.Context(), cluster.superuser(), "", znode.SetOp(znode.Root, mib+"x"))
-		want(t, "code for another protocol", service.ErrorOf(err).Code, service.Behind)
-	})
-}
-
 // Closing a session with 11,000 ephemeral znodes produces more events than the event buffer normally holds. A client that
 // watches one of the znodes must still stay connected and receive its event.
 func TestTheEndOfAHugeSessionDisconnectsNoWatcher(t *testing.T) {
 	tier.Slow(t)
-	withNewestVersion(t, setup{}, func(t *testing.T, cluster *testCluster) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		const n, each = 11_000, 500
 		holder, watcher := cluster.connect(0), cluster.connect(0)
 		lock := func(i int) string { return fmt.Sprintf("/%02000d", i) }

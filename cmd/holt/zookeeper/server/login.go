@@ -7,7 +7,6 @@ import (
 
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/acl"
-	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/login"
 	"holt/sessions/service"
@@ -40,22 +39,11 @@ func (c *conn) addLogin(scheme, credentials string, null bool) error {
 	case null:
 		return &login.Error{Detail: "the credentials of a digest login must not be null"}
 	}
-	if err := c.addDigestLogin(credentials); err != nil {
+	if err := c.server.service.Logins().ZooKeeperDigest(c.ctx, &c.caller.Identity, credentials, c.caller.Address); err != nil {
 		return err
 	}
 	c.loggedIn()
 	return nil
-}
-
-// addDigestLogin adds a digest login. ZooKeeper's identities for unusual credentials wait for cluster version 9, because
-// other members would not grant access to the ACLs that name them.
-func (c *conn) addDigestLogin(credentials string) error {
-	svc := c.server.service
-	if svc.RequireRules("an unusual digest login", znode.Version9Rules) == nil {
-		return svc.Logins().ZooKeeperDigest(c.ctx, &c.caller.Identity, credentials, c.caller.Address)
-	}
-	user, password, _ := strings.Cut(credentials, ":")
-	return svc.Logins().ResentPassword(c.ctx, &c.caller.Identity, user, password, c.caller.Address)
 }
 
 // loggedIn applies a new login to the accounting of the connection, and watches it for revocation.

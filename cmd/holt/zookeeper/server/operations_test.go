@@ -244,7 +244,6 @@ func TestConditionalWritesWorkAfterAVersionWrapsAround(t *testing.T) {
 			}
 		}
 		node := cluster.members[0].node
-		cluster.Eventually("the cluster is at version 9", func() bool { return must(node.State()).Rules >= znode.Version9Rules })
 		must(node.Import(t.Context(), b.State(), false))
 		c := cluster.connect(0)
 		for _, write := range []encoded{encode(opSetData, "/data", ""), encode(opSetACL, "/acl", openACL)} {

@@ -64,7 +64,7 @@ func TestARevokedLoginAchievesNothingOnAMemberThatIsBehind(t *testing.T) {
 				s := apply.setup()
 				s.logsErrors = true
 				s.service = func(c *service.Config) { c.Login.HashCost = bcrypt.MinCost }
-				withNewestVersion(t, s, func(_ *testing.T, c *testCluster) {
+				withCluster(t, s, func(_ *testing.T, c *testCluster) {
 					c.checkRevocation(login, func(follower int) { fault(c, follower, &apply) })
 				})
 			})
@@ -169,7 +169,7 @@ func TestOnlyAMemberThatIsBehindConfirmsALogin(t *testing.T) {
 	s.logsErrors = true
 	s.raft.Network = raftfsmtest.Network{RoundTrip: 60 * time.Millisecond}
 	s.service = func(c *service.Config) { c.Reader = countedReader{c.Reader.(*raftfsm.Node), &reads} }
-	withNewestVersion(t, s, func(t *testing.T, c *testCluster) {
+	withCluster(t, s, func(t *testing.T, c *testCluster) {
 		leader, follower := c.members[c.Leader()].service, c.Followers()[0]
 		must(leader.SetUser(t.Context(), c.superuser(), "ann", service.UserUpdate{}))
 		var ann service.Caller
@@ -203,7 +203,7 @@ func withStaleFollower(t *testing.T, isCutOff bool, prepare func(c *testCluster,
 	s := apply.setup()
 	s.logsErrors = true
 	s.service = func(c *service.Config) { c.Reader = countedReader{c.Reader.(*raftfsm.Node), &reads} }
-	withNewestVersion(t, s, func(t *testing.T, c *testCluster) {
+	withCluster(t, s, func(t *testing.T, c *testCluster) {
 		follower := c.Followers()[0]
 		during := prepare(c, follower)
 		c.Converge()

@@ -44,7 +44,6 @@ func withSASL(t *testing.T, requireLogin bool, scenario func(*testing.T, saslClu
 	}}, func(t *testing.T, cluster *testCluster) {
 		defer log.Close()
 		go verifier.Run(t.Context())
-		cluster.Eventually("the cluster version is 9", func() bool { return cluster.members[0].service.RequireRules("", znode.Version9Rules) == nil })
 		scenario(t, saslCluster{cluster, jaas})
 	})
 	return output.String()

@@ -45,7 +45,7 @@ func (c *testCluster) connectFor(member int, timeout time.Duration) *client {
 // closing client keeps pinging too, so its session is renewed in the same batches as the others.
 func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 	var apply slowApply
-	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
+	withCluster(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
 		const timeout = 4 * time.Second
 		for member := range 3 {
 			holder := cluster.connectFor(member, timeout)
@@ -75,7 +75,7 @@ func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 // can. The followers have already deleted the session's ephemeral znodes, so another client may hold its locks.
 func TestALeaderThatHasYetToApplyACloseDoesNotRenewTheSession(t *testing.T) {
 	var apply slowApply
-	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
+	withCluster(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
 		leader, follower := cluster.Leader(), cluster.Followers()[0]
 		closed, other := cluster.connect(follower), cluster.connect(follower)
 		keys := []znode.SessionKey{cluster.sessionOf(closed).Key, cluster.sessionOf(other).Key}
@@ -98,7 +98,7 @@ func TestALeaderThatHasYetToApplyACloseDoesNotRenewTheSession(t *testing.T) {
 // client cannot resume its session during that time.
 func TestTheWaitForApplyDoesNotCountAgainstALease(t *testing.T) {
 	var apply slowApply
-	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
+	withCluster(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
 		const timeout = 4 * time.Second
 		writer, lost := cluster.connect(0), cluster.connectFor(0, timeout)
 		time.Sleep(100 * time.Millisecond) // All members must have applied both sessions, so that the same entry delays each.
@@ -112,7 +112,7 @@ func TestTheWaitForApplyDoesNotCountAgainstALease(t *testing.T) {
 
 func TestSyncWaitsForAWriteThatAnotherMemberAcknowledged(t *testing.T) {
 	var apply slowApply
-	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
+	withCluster(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
 		follower := cluster.Followers()[0]
 		writer, reader := cluster.connect(cluster.Leader()), cluster.connect(follower)
 		apply[follower].Store(int64(time.Second))
