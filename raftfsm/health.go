@@ -146,20 +146,12 @@ func (j *judge) probed(answered, confirmed bool, commit uint64) {
 	}
 }
 
-// reported records another member's report.
+// reported records another member's report, which must have its Health.
 func (j *judge) reported(name string, r *Report) {
-	p := peerProgress{at: j.now, ready: r.Ready, applied: r.AppliedIndex, diskFull: r.DiskFull}
-	switch {
-	case r.Health != nil:
-		p.HealthReport, p.pace = *r.Health, time.Duration(r.Health.PaceMs)*time.Millisecond
-	case j.waitsFor != command.CauseApplyStuck:
-	case r.AppliedIndex <= j.last.applied:
-		// An older version reports no pace. It has not finished this entry either, so allow twice the time so far.
-		p.pace = 2 * j.stalledFor / paceFactor
-	default:
-		p.pace = j.peers[name].pace
+	j.peers[name] = peerProgress{
+		at: j.now, ready: r.Ready, applied: r.AppliedIndex, diskFull: r.DiskFull,
+		HealthReport: *r.Health, pace: time.Duration(r.Health.PaceMs) * time.Millisecond,
 	}
-	j.peers[name] = p
 }
 
 // observe advances the clock by elapsed and updates the verdict.

@@ -39,7 +39,7 @@ func TestAnEqualSlowdownOfAllMembersCausesNoAlertOrElection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, func(t *testing.T, w *faultCluster) {
 				term := w.Node(0).Status().Term
 				mustPropose(t, w.Cluster, 0, znode.CreateOp(path("/old"), "", znode.Persistent))
 				for i := range w.Len() {
@@ -60,7 +60,7 @@ func TestAnElectionMakesNoSurvivorUnhealthy(t *testing.T) {
 	for _, sync := range []time.Duration{0, 250 * time.Millisecond, time.Second} {
 		t.Run(sync.String(), func(t *testing.T) {
 			t.Parallel()
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				old := w.WaitLeader()
 				survivor := (old + 1) % 3
 				for i := range w.Len() {
@@ -83,7 +83,7 @@ func TestAnElectionMakesNoSurvivorUnhealthy(t *testing.T) {
 // An isolated follower reports the health level Detached, but does not send its clients away. It becomes healthy when
 // the partition heals, although it has missed enough writes to need a snapshot.
 func TestAMemberWithoutAQuorumIsDetachedAndReturnsAfterASnapshot(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
 		cut := (leader + 1) % 3
 		w.Isolate(cut)
@@ -107,7 +107,7 @@ func TestAMemberWithoutAQuorumIsDetachedAndReturnsAfterASnapshot(t *testing.T) {
 // linearizable reads and renewals get ErrSick at once. Leadership cannot be transferred to it, and a session that is
 // renewed only through it expires.
 func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
 		sick := (leader + 1) % 3
 		h := w.open(sick, 10*time.Second)
@@ -142,7 +142,7 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 // A single member whose Apply is stuck reports CauseApplyStuck. Ten seconds later its level is Stalled and it asks for
 // a restart. It becomes healthy once Apply continues.
 func TestASingleMemberWithAStuckApplyReportsAStallUntilItRecovers(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, w *faultCluster) {
 		w.applyDelay[0].Store(int64(time.Hour))
 		w.keepWriting(0)
 		w.waitUntil(time.Now().Add(healthBound), "the member reports the stall", func() bool { return !w.allHealthy() })
@@ -161,7 +161,7 @@ func TestASingleMemberWithAStuckApplyReportsAStallUntilItRecovers(t *testing.T) 
 // If appends fail on the disks of both followers, the leader reports the level Stalled with CauseNoQuorum. All members
 // become healthy once the disks are repaired.
 func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
 		for _, i := range w.Followers() {
 			w.Disk(i).Break(raftfsmtest.ErrNoSpace)
@@ -217,7 +217,7 @@ func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				leader := w.WaitLeader()
 				term := w.Node(leader).Status().Term
 				inject(w, leader)
@@ -244,7 +244,7 @@ func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.WaitLeader(), w.Followers()
 				h := w.open(followers[0], 2*time.Second)
 				w.keepRenewing(h, followers...)
@@ -263,7 +263,7 @@ func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
 // The leader's Apply is stuck, and its requests to transfer leadership are blocked. It logs that it stops its
 // heartbeats. Within healthBound, another member leads and a write succeeds.
 func TestASickLeaderStopsItsHeartbeatsIfItCannotTransferLeadership(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.WaitLeader(), w.Followers()
 		w.applyDelay[leader].Store(int64(time.Hour))
 		deadline := time.Now().Add(healthBound)
@@ -279,7 +279,7 @@ func TestASickLeaderStopsItsHeartbeatsIfItCannotTransferLeadership(t *testing.T)
 
 // One follower's Apply is stuck when the leader crashes. The other, healthy follower wins the election.
 func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.WaitLeader(), w.Followers()
 		sick, healthy := followers[0], followers[1] // The lower name would win a tie.
 		w.applyDelay[sick].Store(int64(time.Hour))
@@ -291,35 +291,6 @@ func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
 			t.Errorf("the new leader is %s, want %s", w.Name(next), w.Name(healthy))
 		}
 	})
-}
-
-// Two of three members run an older version. The cluster stays healthy and expires an abandoned session. When Apply
-// gets stuck on the newer member, that member becomes sick and an older one leads.
-func TestHealthChecksWorkBesideMembersOfAnOlderVersion(t *testing.T) {
-	for name, leads := range map[string]bool{"as the leader": true, "as a follower": false} {
-		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {
-				leader := 1
-				if leads {
-					leader = 0
-				}
-				if err := w.Node(0).Transfer(t.Context(), w.Name(leader)); err != nil {
-					t.Fatal(err)
-				}
-				silent := w.open(1, 2*time.Second)
-				term, opened := w.Node(1).Status().Term, time.Now()
-				w.wantEndBetween(silent, opened, opened.Add(silent.timeout+grace))
-				time.Sleep(2 * healthBound)
-				w.checkUndisturbed(term)
-
-				w.applyDelay[0].Store(int64(time.Hour))
-				w.keepWriting(1)
-				w.waitUntil(time.Now().Add(healthBound), "the member steps aside", func() bool {
-					return w.Node(0).Health().Level == command.Sick && w.Leader() > 0
-				})
-			})
-		})
-	}
 }
 
 // highestTerm returns the highest term of the running members.
@@ -335,7 +306,7 @@ func (w *faultCluster) highestTerm() (term uint64) {
 // The leader loses its lease while an append to its last follower waits for the leader's own disk. It must stop its
 // heartbeats, so that this follower can help to elect a successor.
 func TestWritesResumeAfterALeaderWithAHungDiskLosesItsQuorum(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		w.Disk(leader).Stall(time.Minute)
 		w.Crash(followers[3])
@@ -359,7 +330,7 @@ func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 			"all":           func(bool) bool { return true },
 		} {
 			t.Run(fmt.Sprintf("%s of %d voters", name, voters), func(t *testing.T) {
-				withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
+				withFaultCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, w *faultCluster) {
 					leader, term := w.Leader(), w.highestTerm()
 					h := w.open(leader, 10*time.Second)
 					for _, i := range w.Followers()[voters/2:] {

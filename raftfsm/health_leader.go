@@ -41,8 +41,6 @@ type leaderHealth struct {
 	callers      callers
 	silentTerm   atomic.Uint64 // the term in which this member has fallen silent, or 0
 	resigning    atomic.Bool   // a trial or a resignation is running
-	// relayUnsupported means that the latest trial could not measure a running voter, because an older program had to relay it.
-	relayUnsupported atomic.Bool
 
 	// These fields are used only by the monitor's goroutine. Times are on the judge's clock.
 	term       uint64        // the latest term in which this member led
@@ -69,7 +67,7 @@ func (l *leaderHealth) isSilentIn(term uint64) bool { return term > 0 && l.silen
 type callers struct {
 	mu    sync.Mutex           // guards the fields below
 	since time.Time            // when this member became the leader
-	heard map[string]time.Time // by name; the zero time marks an older version, which sends no probes
+	heard map[string]time.Time // by name
 }
 
 func (c *callers) reset() {
@@ -86,9 +84,6 @@ func (c *callers) record(name string, at time.Time) {
 	}
 }
 
-// exempt counts a member as able to dial the leader until it sends a probe.
-func (c *callers) exempt(name string) { c.record(name, time.Time{}) }
-
 // silence returns the shortest time within which count of the voters, not including self, have probed this leader. There
 // must be that many.
 func (c *callers) silence(voters []server, self string, count int) time.Duration {
@@ -103,8 +98,6 @@ func (c *callers) silence(voters []server, self string, count int) time.Duration
 		case s.Name == self:
 		case !known:
 			silences = append(silences, time.Since(c.since))
-		case at.IsZero():
-			silences = append(silences, 0)
 		default:
 			silences = append(silences, time.Since(at))
 		}

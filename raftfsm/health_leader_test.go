@@ -42,7 +42,7 @@ func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				followers := w.Followers()
 				inject(w, w.Leader(), followers[0], followers[1])
 				requireWrite(t, w.Cluster, followers[1], healthBound)
@@ -60,7 +60,7 @@ func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 // A member that cannot add log entries is made the leader six times. Each time, a write through another member succeeds
 // within healthBound.
 func TestAStuckLeaderResignsQuicklyEachTime(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		stuck, other := w.Followers()[0], w.Leader()
 		raftfsm.BlockOutbox(w.Node(stuck))
 		for range 6 {
@@ -75,7 +75,7 @@ func TestAStuckLeaderResignsQuicklyEachTime(t *testing.T) {
 // HandOver does not choose a member that resigned as a stuck leader. An explicit transfer still makes it the leader,
 // which clears its reported failure.
 func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		const stuck = 0 // The first member would win a tie.
 		if err := makeLeader(w.Cluster, stuck); err != nil {
 			t.Fatalf("making the member the leader failed: %v, want success", err)
@@ -100,7 +100,7 @@ func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 // reports the level Sick with CauseLeaderStuck, later asks for a restart, and blames neither its successor nor the
 // network. Once the outbox is unblocked, it is healthy and accepts a write.
 func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		stuck := w.Followers()[0]
 		unblock := raftfsm.BlockOutbox(w.Node(stuck)) // The goroutine blocks when it opens the next term.
 		if err := makeLeader(w.Cluster, stuck); err != nil {
@@ -127,7 +127,7 @@ func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
 // A leader whose new entries Raft refuses must resign, but it can still forward writes to its successor. A write
 // through it succeeds, and no member logs that it sends its clients away.
 func TestAFormerLeaderThatCanForwardKeepsItsClients(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		stuck := w.Leader()
 		raftfsm.RefuseEntries(w.Node(stuck))
 		requireWrite(t, w.Cluster, stuck, healthBound)
@@ -141,7 +141,7 @@ func TestAFormerLeaderThatCanForwardKeepsItsClients(t *testing.T) {
 // The only member cannot add log entries. Its health shows CauseLeaderStuck, and after about 20 heartbeat timeouts also
 // NeedsRestart. It becomes healthy when it can add entries again.
 func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, w *faultCluster) {
 		unblock := raftfsm.BlockOutbox(w.Node(0))
 		time.Sleep(19 * heartbeat)
 		if h := w.Node(0).Health(); h.Cause != command.CauseLeaderStuck || h.NeedsRestart {
@@ -180,7 +180,7 @@ func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
 	} {
 		for _, members := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s on %d", name, members), func(t *testing.T) {
-				withFaultCluster(t, raftfsmtest.Config{Members: members, SnapshotBytes: 16 << 10}, nil, func(t *testing.T, w *faultCluster) {
+				withFaultCluster(t, raftfsmtest.Config{Members: members, SnapshotBytes: 16 << 10}, func(t *testing.T, w *faultCluster) {
 					mustPropose(t, w.Cluster, 0, largeWrite(12<<10))
 					for i := range members {
 						inject(w, i)

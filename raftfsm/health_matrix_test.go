@@ -19,7 +19,7 @@ import (
 // healthBound is the time within which a member must step aside and writes must succeed again.
 const healthBound = 5 * time.Second
 
-// faultCluster is a cluster with sessions whose members can also have a slow Apply, a wrong clock or an older version.
+// faultCluster is a cluster with sessions whose members can also have a slow Apply or a wrong clock.
 type faultCluster struct {
 	*servedCluster
 	applyDelay [raftfsmtest.MaxMembers]atomic.Int64 // how long each batch takes; changing it affects a running batch
@@ -41,8 +41,8 @@ func (d delayedApply) Publish(s *znode.State) {
 	d.Watchers.Publish(s)
 }
 
-// withFaultCluster runs a test with a ready cluster. The members listed in older emulate the version before health checks.
-func withFaultCluster(t *testing.T, cfg raftfsmtest.Config, older []int, test func(t *testing.T, w *faultCluster)) {
+// withFaultCluster runs a test with a ready cluster.
+func withFaultCluster(t *testing.T, cfg raftfsmtest.Config, test func(t *testing.T, w *faultCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &faultCluster{servedCluster: &servedCluster{t: t, ends: map[znode.Owner]time.Time{}}}
@@ -50,12 +50,6 @@ func withFaultCluster(t *testing.T, cfg raftfsmtest.Config, older []int, test fu
 			a := w.attach(i)
 			a.Watchers = delayedApply{a.Watchers, &w.applyDelay[i]}
 			a.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockSkew[i].Load())) }
-			for _, old := range older {
-				a.OldestVersion = 1
-				if old == i {
-					a.LogVersion = command.VersionOf(znode.Version8Rules)
-				}
-			}
 			return a
 		}
 		t.Cleanup(func() { time.Sleep(hungSync) }) // The syncs and timers of the faults finish after the cluster has stopped.
@@ -215,7 +209,7 @@ func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
 		for _, fault := range matrixFaults() {
 			t.Run(role+"/"+fault.name, func(t *testing.T) {
 				t.Parallel()
-				withFaultCluster(t, raftfsmtest.Config{NonVoters: 1}, nil, func(_ *testing.T, w *faultCluster) {
+				withFaultCluster(t, raftfsmtest.Config{NonVoters: 1}, func(_ *testing.T, w *faultCluster) {
 					leader := w.WaitLeader()
 					victim, peers := (leader+1)%3, []int{leader}
 					switch role {

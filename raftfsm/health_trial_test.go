@@ -64,7 +64,7 @@ func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 	} {
 		for _, voters := range []int{3, 5} {
 			t.Run(fmt.Sprint(name, "/", voters), func(t *testing.T) {
-				withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
+				withFaultCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, w *faultCluster) {
 					leader, followers := w.Leader(), w.Followers()
 					deadline := time.Now().Add(10 * time.Second)
 					w.keepWriting(followers[1])
@@ -109,7 +109,7 @@ func TestASlowLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				term := w.Node(leader).Status().Term
 				inject(w, leader, followers[0], followers[1])
@@ -127,7 +127,7 @@ func TestASlowLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
 // While the network drops a follower's large packets, its task "forwarding" reports a failure. The failure clears after
 // the network heals.
 func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(_ *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		reported := func() bool {
 			return slices.ContainsFunc(w.Failures(), func(f background.Failure) bool { return f.Name == "forwarding" })
@@ -159,7 +159,7 @@ func TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace(t *testing.T)
 		{"one is low on space and one restarts", []func(*faultCluster, int){lowSpace, restart}, 4 * healthBound},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				w.loseLargePackets(leader, followers...)
 				_, _ = w.proposeOp(leader, 100*time.Millisecond, largeWrite(30_000))
@@ -181,7 +181,7 @@ func TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace(t *testing.T)
 }
 
 func TestASlowLeaderStaysIfTheFasterVotersAreLowOnSpace(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(_ *testing.T, w *faultCluster) {
 		leader, term := w.Leader(), w.Node(0).Status().Term
 		for _, i := range w.Followers() {
 			w.Disk(i).SetFree(1)
@@ -241,7 +241,7 @@ func TestAPartlyCutOffLeaderYieldsToAHealthyMajority(t *testing.T) {
 		}},
 	} {
 		t.Run(fmt.Sprintf("%s, %d voters", tt.name, tt.voters), func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{Members: tt.voters}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{Members: tt.voters}, func(t *testing.T, w *faultCluster) {
 				leader, connected, _ := w.cutOffPartly()
 				sound := connected[len(connected)-1]
 				h := w.open(sound, 10*time.Second)
@@ -284,7 +284,7 @@ func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 	} {
 		for _, voters := range []int{3, 5} {
 			t.Run(fmt.Sprintf("%s, %d voters", tt.name, voters), func(t *testing.T) {
-				withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
+				withFaultCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, w *faultCluster) {
 					leader, connected, cut := w.cutOffPartly()
 					term := w.highestTerm()
 					for _, i := range cut {
@@ -305,32 +305,13 @@ func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 	}
 }
 
-// A write succeeds although the leader's disk hangs, it reaches only one follower, and both followers run a version
-// without health checks. The leader cannot ask them who would be a better leader, so it stops its heartbeats as a last
-// resort.
-func TestAPartlyCutOffLeaderWithAHungDiskGivesWayBesideOlderMembers(t *testing.T) {
-	tier.Slow(t)
-	withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {
-		if err := transfer(w.Cluster, w.Leader(), w.Name(0)); err != nil {
-			t.Fatal(err)
-		}
-		w.WaitLeader(1, 2)
-		leader, connected, _ := w.cutOffPartly()
-		w.Disk(leader).Stall(2 * hungSync)
-		w.keepWriting(leader)
-		if !w.succeeds(connected[0], hungSync, sequential("x")) {
-			t.Errorf("no write through the connected follower succeeded within %v\n%s", hungSync, w.Describe())
-		}
-	})
-}
-
 // The leader reaches only a bare quorum. A large write through a follower must eventually succeed, and leadership must
 // then be stable. The leader never learns of the writes, because all large ones are lost on their way to it.
 func TestAFollowerTakesOverFromAPartlyCutOffLeader(t *testing.T) {
 	tier.Slow(t)
 	for _, voters := range []int{3, 5} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(_ *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{Members: voters}, func(_ *testing.T, w *faultCluster) {
 				leader, connected, _ := w.cutOffPartly()
 				w.loseLargePackets(leader, connected...)
 				w.waitUntil(time.Now().Add(3*healthBound), "a large write succeeds", func() bool {
@@ -360,7 +341,7 @@ func TestALossyLinkCausesNoElectionIfNoBetterLeaderIsAvailable(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{Members: tt.voters}, nil, func(_ *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{Members: tt.voters}, func(_ *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				tt.inject(w, leader, followers)
 				w.loseLargePackets(leader, followers[0])
@@ -375,7 +356,7 @@ func TestALossyLinkCausesNoElectionIfNoBetterLeaderIsAvailable(t *testing.T) {
 // bad link would then affect the new leader.
 func TestAFollowerDoesNotReplaceALeaderThatHasAQuorum(t *testing.T) {
 	tier.Slow(t)
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(_ *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		w.Disk(followers[1]).SetFree(1)
 		w.LoseLargePackets(followers[0], leader, 1400)

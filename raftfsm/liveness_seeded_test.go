@@ -31,7 +31,7 @@ func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 			if seed%4 == 0 {
 				cfg.Members = 5
 			}
-			withFaultCluster(t, cfg, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, cfg, func(t *testing.T, w *faultCluster) {
 				m := maintenance{w, rand.New(rand.NewPCG(seed, 0))}
 				w.repeat(300*time.Millisecond, func() {
 					if leader := w.Leader(); leader >= 0 {
@@ -194,7 +194,7 @@ func TestAHealthyMajorityWritesDespiteAllOtherFaults(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			cfg := raftfsmtest.Config{Members: 3 + 2*rng.IntN(2), NonVoters: rng.IntN(2), Network: raftfsmtest.RandomNetwork(seed)}
-			withFaultCluster(t, cfg, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, cfg, func(t *testing.T, w *faultCluster) {
 				m := maintenance{w, rng}
 				// The faults are chosen by role, so that a seed means the same whichever member was elected.
 				byRole := append([]int{w.Leader()}, w.Followers()...)

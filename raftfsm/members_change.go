@@ -51,7 +51,7 @@ type change struct {
 	Kind   changeKind
 	Member command.MemberSpec // only Name is set for a removal or a transfer, and nothing for an upgrade
 	// Term, unless it is zero, is the only term in which the leader may accept the change. The requester of a transfer then
-	// knows which elections came after it, even if no response arrives. Releases before 0.19.0 ignore it.
+	// knows which elections came after it, even if no response arrives.
 	Term uint64 `json:",omitempty"`
 }
 
@@ -65,9 +65,6 @@ type changeResponse struct {
 	// ElectionPending means that the failure in the other fields is an electionPendingError.
 	ElectionPending bool `json:",omitempty"`
 }
-
-// oldElectionPending ends the Detail with which releases before 0.19.0, which lack ElectionPending, report that condition.
-const oldElectionPending = "although it may still do so"
 
 // AddMember adds a member, or updates the address, URL or role of an existing one. It can be called on any member and
 // returns once the change is committed. A voter that is new or has moved starts as a non-voter, and the leader promotes it
@@ -179,7 +176,7 @@ func parseChangeResponse(b []byte) (index uint64, err error) {
 	if err := json.Unmarshal(b, &a); err != nil {
 		return 0, command.ErrUnknown
 	}
-	if a.ElectionPending || strings.HasSuffix(a.Detail, oldElectionPending) {
+	if a.ElectionPending {
 		return 0, electionPendingError{a.err()}
 	}
 	return a.Index, a.err()

@@ -105,8 +105,8 @@ func TestAMemberThatDiffersStops(t *testing.T) {
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"), markBody(znode.DigestVersion))})
 	mine, _ := f.digests.at(1)
 	f.ApplyBatch([]*raft.Log{entryOf(2, 1, 1, 10, verdictBody(mine))})
-	if *fatalErr != nil || f.digests.lastAgreed() != mine || f.digests.logVersion.Load() != 2 {
-		t.Fatalf("after a matching verdict, the fatal error is %v, the agreed digest %+v and the log version %d, want nil, %+v and 2", *fatalErr, f.digests.lastAgreed(), f.digests.logVersion.Load(), mine)
+	if *fatalErr != nil || f.digests.lastAgreed() != mine {
+		t.Fatalf("after a matching verdict, the fatal error is %v and the agreed digest %+v, want nil and %+v", *fatalErr, f.digests.lastAgreed(), mine)
 	}
 	theirs := mine
 	theirs.digest++

@@ -19,12 +19,12 @@ import (
 type membershipResponse struct {
 	Sure   bool // the responder has a leader and has caught up
 	Member bool
-	Addr   string `json:",omitempty"` // the member's Raft address if the responder has a leader; older releases omit it
-	// Process identifies the responding process. Older releases omit it.
+	Addr   string `json:",omitempty"` // the member's Raft address if the responder has a leader
+	// Process identifies the responding process.
 	Process command.Origin `json:",omitempty"`
-	// Unreachable means that the responder could not connect to the address in the request. Older releases do not try.
+	// Unreachable means that the responder could not connect to the address in the request.
 	Unreachable bool `json:",omitempty"`
-	// Lineage and LogEnd describe the responder's log. Older releases omit them.
+	// Lineage and LogEnd describe the responder's log.
 	Lineage znode.Lineage `json:",omitempty"`
 	LogEnd  logEnd
 }

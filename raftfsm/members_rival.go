@@ -175,7 +175,7 @@ func (n *Node) sendClaim(ctx context.Context, conn *peer.Conn) {
 		c.Voters = append(c.Voters, s.Name)
 	}
 	payload, _ := json.Marshal(c)             // never fails
-	_, _ = conn.Call(ctx, kindClaim, payload) // The next round repeats it. An older release does not know this kind.
+	_, _ = conn.Call(ctx, kindClaim, payload) // The next round repeats it.
 }
 
 // onClaim makes this member refuse clients if the claimant outranks its cluster, unless the member has a seed. Any other

@@ -1,7 +1,6 @@
 package raftfsm
 
 import (
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -141,20 +140,6 @@ func TestCheckLimitsRefusesExcessMembersAndDuplicateAddresses(t *testing.T) {
 	e.all = append(e.all, server{Name: "one more", address: address{Addr: "more:7", Observer: true}})
 	if err := e.checkLimits(spec); err == nil || !strings.Contains(err.Error(), "at most 63") {
 		t.Errorf("adding a 64th member: %v, want an error about the limit of 63", err)
-	}
-}
-
-// A leader of 0.18.0 refuses a transfer that has timed out, and only the text shows whether an election can still follow.
-func TestATransferAwaitsTheElectionThatAnOlderLeaderHasCalled(t *testing.T) {
-	for detail, want := range map[string]bool{
-		`"b" did not take over: it did not start an election in time, although it may still do so`: true,
-		`"b" did not take over: it did not receive the whole log in time`:                          false,
-		`"b" is unreachable`: false,
-	} {
-		_, err := parseChangeResponse(fmt.Appendf(nil, `{"Reason":%d,"Detail":%q}`, command.ChangeUnsafe, detail))
-		if got := mayHaveCalledElection(err); got != want {
-			t.Errorf("after the refusal %q, the transfer waits for a winner = %t, want %t", detail, got, want)
-		}
 	}
 }
 

@@ -106,27 +106,3 @@ func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
 		}
 	})
 }
-
-// A follower at log version 7 cannot say whether its clients are waiting, so the leader tells it of each commit at
-// once. After the follower is upgraded, the notice at the end of a burst of writes is delayed.
-func TestCommitNoticesToAnOlderFollowerAreNotDeferredUntilItIsUpgraded(t *testing.T) {
-	var versions [3]atomic.Uint32
-	for i := range versions {
-		versions[i].Store(7)
-	}
-	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
-		return raftfsmtest.Attachment{LogVersion: uint8(versions[i].Load()), OldestVersion: 1}
-	}}
-	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
-		follower := onlyFollower(c)
-		if d := noticeDelay(t, c, follower, 5); d != 0 {
-			t.Errorf("the end of a burst reached an older follower after %v, want no delay", d)
-		}
-		versions[follower].Store(0)
-		c.Restart(follower)
-		c.Eventually("the follower is ready", c.Node(follower).Ready)
-		if noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5) == 0 {
-			t.Error("three bursts reached the upgraded follower without any delay, want a deferred commit notice")
-		}
-	})
-}

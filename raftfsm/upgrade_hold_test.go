@@ -127,12 +127,13 @@ func TestANewClusterStartsAtTheNewestVersionDespiteAHold(t *testing.T) {
 	}
 }
 
-// A rolling upgrade from cluster version 8 keeps the past values of a znode if all members have the same ones. If one
+// An upgrade from cluster version 8 keeps the past values of a znode if all members have the same ones. If one
 // member has a different past value, the upgrade discards the past values but keeps the current one.
 func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 	tier.Slow(t)
 	for _, diverged := range []bool{false, true} {
 		plan := newUpgradePlan(3, previousVersion)
+		plan.oldest = 0
 		withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
 			awaitClusterVersion(c, previousVersion)
 			first := mustPropose(t, c, 0, znode.PutOp(path("/config"), "right")).Zxid
@@ -146,9 +147,13 @@ func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 				c.WaitReady()
 			}
 			for i := range c.Len() {
-				wantCompared(t, c, 0, 1, 2)
-				plan.restart(c, i, command.LogVersion, false)
+				c.Crash(i)
+				plan.versions[i] = command.LogVersion
 			}
+			for i := range c.Len() {
+				c.Start(i)
+			}
+			c.WaitReady()
 			awaitClusterVersion(c, command.LogVersion)
 			wantCompared(t, c, 0, 1, 2)
 			s := c.Converge()

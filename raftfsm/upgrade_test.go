@@ -1,13 +1,10 @@
 package raftfsm_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"holt/raftfsm"
 	"holt/raftfsm/command"
@@ -48,63 +45,6 @@ func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	})
 }
 
-// Three members are upgraded one by one under load. While any member reads only version 1, no leader writes anything
-// newer, and an upgraded member can be downgraded safely. Digest comparisons begin once all are upgraded.
-func TestARollingUpgradeKeepsTheOldLogVersionUntilTheLastMemberIsUpgraded(t *testing.T) {
-	versions := memberVersions{1, 1, 1}
-	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
-		steady := func(load bool) {
-			t.Helper()
-			if load {
-				w := startWriters(c, []int{0, 1, 2}, 1, time.Minute)
-				time.Sleep(200 * time.Millisecond)
-				w.halt()
-			}
-			mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
-			time.Sleep(3 * round)
-			wantLogVersion(t, c, 1)
-			wantUp(t, c, 0, 1, 2)
-		}
-		start := func(i int, version uint8) {
-			t.Helper()
-			w := startWriters(c, []int{(i + 1) % 3}, 1, time.Minute)
-			c.Stop(i)
-			versions[i] = version
-			time.Sleep(100 * time.Millisecond)
-			c.Start(i)
-			c.WaitReady()
-			w.halt()
-			for id := range w.unknown {
-				t.Errorf("write %s has an unknown outcome, want a definite one while %s restarts with version %d", id, c.Name(i), version)
-			}
-		}
-		// lead transfers leadership to a member, so that both versions get to write entries.
-		lead := func(i int) {
-			t.Helper()
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			defer cancel()
-			if err := c.Node(i).Transfer(ctx, c.Name(i)); err != nil || c.WaitLeader() != i {
-				t.Fatalf("%s did not become the leader; Transfer() = %v", c.Name(i), err)
-			}
-		}
-		steady(true)
-		start(0, 2)
-		lead(0)
-		steady(true)
-		lead(1)
-		steady(false)
-		start(1, 2)
-		lead(1)
-		steady(false)
-		start(1, 1) // A downgrade is still possible, because nothing of version 2 has been written.
-		start(1, 2)
-		steady(false)
-		start(2, 2)
-		wantCompared(t, c, 0, 1, 2)
-		c.Converge()
-	})
-}
-
 // A follower that is downgraded to a program that cannot read the log stops with ErrTooOld, while the other members
 // continue. It rejoins once it is upgraded again.
 func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
@@ -127,33 +67,5 @@ func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
 		c.Start(old)
 		c.WaitReady()
 		wantCompared(t, c, 0, 1, 2)
-	})
-}
-
-// A member that emulates version 1 reports no log version, and writes only the commands of version 1.
-func TestAVersionOneMemberUsesNoNewerFormats(t *testing.T) {
-	withCluster(t, memberVersions{1, 1, 1}.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
-		mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
-		time.Sleep(3 * round)
-		c.Converge()
-		for i := range 3 {
-			if r := c.Node(i).Reports(t.Context())[c.Name(i)]; r.LogVersion != 0 {
-				t.Errorf("%s reports log version %d, want none", c.Name(i), r.LogVersion)
-			}
-			for _, l := range c.Log(i) {
-				var e command.Entry
-				if l.Type != raft.LogCommand {
-					continue
-				}
-				if err := e.Decode(l.Data); err != nil {
-					t.Fatalf("Decode() of entry %d of %s = %v, want nil", l.Index, c.Name(i), err)
-				}
-				for _, b := range e.Commands {
-					if b[0] > 3 {
-						t.Errorf("%s has a command of kind %d in its log, want at most kind 3", c.Name(i), b[0])
-					}
-				}
-			}
-		}
 	})
 }

@@ -49,7 +49,7 @@ var handoverFaults = map[string]func(w *faultCluster, leader, target int){
 func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				leader, target := w.Leader(), w.Followers()[0]
 				inject(w, leader, target)
 				mustPropose(t, w.Cluster, leader, largeWrite(30_000))
@@ -77,7 +77,7 @@ func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 func TestWritesContinueBetweenFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				inject(w, leader, followers[0])
 				mustPropose(t, w.Cluster, leader, largeWrite(30_000))
@@ -96,7 +96,7 @@ func TestWritesContinueBetweenFailedHandovers(t *testing.T) {
 }
 
 func TestAHandoverUnderLoadTakesOneElectionAndFailsNoWrite(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		for i := range w.Len() {
 			w.repeat(time.Millisecond, func() {
 				if _, err := w.proposeOp(i, heartbeat, sequential("load")); err != nil {

@@ -274,7 +274,7 @@ func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 		for _, voters := range []int{3, 5} {
 			for _, sync := range []time.Duration{3 * time.Second, 7 * time.Second} {
 				t.Run(fmt.Sprintf("%s, %d voters, %v", fault.name, voters, sync), func(t *testing.T) {
-					withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
+					withFaultCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, w *faultCluster) {
 						old, survivor, term := w.Leader(), w.Followers()[0], w.highestTerm()
 						slowDown(w.Cluster, sync)
 						fault.inject(w.Cluster, old)
@@ -294,7 +294,7 @@ func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 // The leader of three voters crashes, and the candidate waits for the vote of a follower whose disk hangs. When the old
 // leader restarts, the candidate must ask for its vote, so that a write succeeds within a second.
 func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{}, func(t *testing.T, w *faultCluster) {
 		old, fast, hung := w.Leader(), w.Followers()[0], w.Followers()[1]
 		w.Disk(hung).Stall(hungSync)
 		w.Crash(old)
@@ -310,7 +310,7 @@ func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
 // leader a little longer, and so denies the candidate's first request. The candidate must ask that follower again, so
 // that it wins and a write succeeds.
 func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
-	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, w *faultCluster) {
 		old, followers := w.Leader(), w.Followers()
 		candidate, hung, late := followers[0], followers[2], followers[3]
 		w.Disk(hung).Stall(hungSync)
@@ -331,7 +331,7 @@ func TestACandidateThatWaitsForAHungVoterDoesNotBlockAHealthyMajority(t *testing
 	tier.Slow(t)
 	for _, fault := range leaderFaults {
 		t.Run(fault.name, func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, w *faultCluster) {
 				old, followers := w.Leader(), w.Followers()
 				first, middle, far, hung := followers[0], followers[1], followers[2], followers[3]
 				w.Cut(first, far)
@@ -352,7 +352,7 @@ func TestAFastCandidateWaitsForTheSlowVotersThatItNeeds(t *testing.T) {
 	const sync = 4 * time.Second
 	for _, voters := range []int{3, 5} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
-			withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
+			withFaultCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, w *faultCluster) {
 				old, followers, term := w.Leader(), w.Followers(), w.highestTerm()
 				for _, i := range followers[voters/2:] {
 					w.Disk(i).Slow(sync)

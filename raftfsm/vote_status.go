@@ -43,7 +43,7 @@ func (n *Node) lastWrittenIndex() uint64 {
 	return max(written, n.raft.LastIndex())
 }
 
-// hasLogMarker is the payload of askVoter from a member whose log has entries. Older versions neither send nor read it.
+// hasLogMarker is the payload of askVoter from a member whose log has entries.
 const hasLogMarker = "\x01"
 
 // onTerm handles another member's askVoter request. The term is read after the request arrives.
@@ -72,22 +72,12 @@ func (n *Node) askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, er
 	if err != nil {
 		return s, err
 	}
-	// Older versions send no flags. Assuming that they have timed out makes this member forget a silent leader on time, so
-	// that it grants their first pre-vote.
-	s.flags = flagTimedOut
-	var never, lineage uint64
-	for i, v := range []*uint64{&s.term, &s.lastIndex, &never, (*uint64)(&s.flags), &lineage} {
-		num, size := binary.Uvarint(b)
-		if size <= 0 {
-			if i < 2 { // older versions send fewer fields
-				return s, errors.New("malformed voter status response")
-			}
-			break
-		}
-		*v, b = num, b[size:]
+	nums, _, ok := uvarints(b, 5)
+	if !ok {
+		return s, errors.New("malformed voter status response")
 	}
-	s.neverVoted = never == 1
-	return s, n.noteLineage(conn.Name(), znode.Lineage(lineage))
+	s = voterStatus{term: nums[0], lastIndex: nums[1], neverVoted: nums[2] == 1, flags: electionFlags(nums[3])}
+	return s, n.noteLineage(conn.Name(), znode.Lineage(nums[4]))
 }
 
 // askVoters returns, by name, the statuses that arrive within askVotersTimeout. This member's status is always included

@@ -192,7 +192,7 @@ func countElections(c *raftfsmtest.Cluster) (n uint64) {
 func TestTheFollowerWithTheLowestNameReplacesALeaderWhoseDiskHangs(t *testing.T) {
 	tier.Slow(t)
 	for range 20 { // The order in which the voters time out is random.
-		withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
+		withFaultCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, w *faultCluster) {
 			old, first := w.Leader(), w.Followers()[0]
 			for _, late := range w.Followers()[2:] {
 				w.SlowLink(old, late, heartbeat/5)

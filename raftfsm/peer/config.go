@@ -92,11 +92,9 @@ type Config struct {
 	// offline, so it must be at least 16 random bytes rather than a word. It may be empty only if LoopbackOnly is set
 	// or TLS is required.
 	Secret []byte
-	// FormerSecret is the same secret as older versions interpret it, or nil if there is no difference. It is also
-	// accepted from dialers, and it is tried when a listener rejects Secret.
+	// FormerSecret is the previous secret during a rotation, or nil. It is also accepted from dialers, and it is tried when a
+	// listener rejects Secret.
 	FormerSecret []byte
-	// RetiringSecrets holds the forms of the previous secret during a rotation. They are accepted and tried like FormerSecret.
-	RetiringSecrets [][]byte
 	// TLS enables encryption and mutual certificate authentication on all connections, in addition to the secret or
 	// instead of it. Nil disables both.
 	TLS *TLS
@@ -140,13 +138,10 @@ func (c *Config) Validate() error {
 
 // secretForms returns the forms of the secret that a handshake may use.
 func (c *Config) secretForms() [][]byte {
-	forms := [][]byte{c.Secret}
-	for _, form := range append([][]byte{c.FormerSecret}, c.RetiringSecrets...) {
-		if len(form) > 0 { // An empty secret would admit any dialer.
-			forms = append(forms, form)
-		}
+	if len(c.FormerSecret) == 0 { // An empty secret would admit any dialer.
+		return [][]byte{c.Secret}
 	}
-	return forms
+	return [][]byte{c.Secret, c.FormerSecret}
 }
 
 // withDefaults returns a copy of c with defaults for the unset fields.

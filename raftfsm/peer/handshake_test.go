@@ -280,9 +280,9 @@ func TestMembersConnectWithEitherFormOfTheSecret(t *testing.T) {
 			return m
 		}
 		all := map[string]*Mux{
-			"plain":  open("plain", []byte(secret), nil),   // any release
-			"marked": open("marked", marked, nil),          // an earlier release
-			"both":   open("both", []byte(secret), marked), // this release, with the same file
+			"plain":  open("plain", []byte(secret), nil),
+			"marked": open("marked", marked, nil),
+			"both":   open("both", []byte(secret), marked), // during a rotation
 			"other":  open("other", []byte("another"), nil),
 		}
 		for _, tt := range []struct {

@@ -90,13 +90,12 @@ func (c Config) checkSecret() error {
 	return nil
 }
 
-// secretForms returns the normalized secret and the form that earlier versions derived from the same text. Those
-// versions kept a byte order mark, UTF-16 encoding and, in a variable, surrounding white space. former is nil if the
-// two forms are equal. Quotes and ~ are part of a secret.
-func secretForms(text string) (secret, former []byte) {
-	normalized := strings.TrimSpace(strings.TrimPrefix(setting.FromUTF16(text), setting.ByteOrderMark))
-	if normalized == text || len(normalized) < minSecret {
-		return []byte(text), nil // trimming must not make a secret short enough to guess
+// normalized returns the secret without a byte order mark, UTF-16 encoding and surrounding white space. Quotes and ~ are part
+// of a secret.
+func (s secret) normalized() []byte {
+	text := strings.TrimSpace(strings.TrimPrefix(setting.FromUTF16(string(s)), setting.ByteOrderMark))
+	if len(text) < minSecret {
+		return []byte(s) // trimming must not make a secret short enough to guess
 	}
-	return []byte(normalized), []byte(text)
+	return []byte(text)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // Whether the peer secret comes from a file or a variable, surrounding white space and a byte order mark are removed,
-// and UTF-16 is decoded. If that changes the text, secretForms also returns the form that earlier releases used.
+// and UTF-16 is decoded.
 // Quotes, ~/ and NUL stay in a secret, as does white space without which it would be too short. An empty file is
 // rejected.
 func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
@@ -27,16 +27,14 @@ func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
 			if err != nil {
 				t.Fatalf("with the secret %q, withSecret() = %v, want nil", text, err)
 			}
-			current, former := secretForms(string(c.PeerSecret))
-			if string(current) != clean || (former == nil) != (string(c.PeerSecret) == clean) {
-				t.Errorf("the secret %q (file: %q) has the forms %q and %q, want %q, and a former form only if it was normalized",
-					text, c.PeerSecretFile, current, former, clean)
+			if got := c.PeerSecret.normalized(); string(got) != clean {
+				t.Errorf("the secret %q (file: %q) is normalized to %q, want %q", text, c.PeerSecretFile, got, clean)
 			}
 		}
 	}
 	for _, text := range []string{`"` + clean + `"`, "~/" + clean, "short           ", "a\x00" + clean} {
-		if current, former := secretForms(text); string(current) != text || former != nil {
-			t.Errorf("secretForms(%q) = %q, %q; want the text unchanged and no former form", text, current, former)
+		if got := secret(text).normalized(); string(got) != text {
+			t.Errorf("the secret %q is normalized to %q, want it unchanged", text, got)
 		}
 	}
 	for _, text := range []string{"", "\n", "\ufeff\r\n"} {
