@@ -101,16 +101,16 @@ func TestFailoverOfReadsAndKeylessWrites(t *testing.T) {
 	}{
 		{name: "success", a: ok, b: ok, asked: "a", stays: true},
 		{name: "no connection", a: fails(errDial), b: ok, asked: "ab"},
-		{name: "broken after sending", a: fails(errReset), b: ok, asked: "ab", write: client.ErrUnknown, stays: true},
+		{name: "broken after sending", a: fails(errReset), b: ok, asked: "ab", write: client.OutcomeUnknown, stays: true},
 		{name: "no leader", a: problem(503, wire.NoLeader), b: ok, asked: "ab"},
 		{name: "behind", a: problem(503, wire.Behind), b: ok, asked: "ab"},
 		{name: "shutting down", a: problem(503, wire.ShuttingDown), b: ok, asked: "ab"},
 		{name: "throttled", a: problem(429, wire.Throttled), b: ok, asked: "ab"},
 		{name: "wrong host", a: problem(421, wire.WrongHost), b: ok, asked: "ab"},
-		{name: "a gateway's 503", a: []step{{status: 503}}, b: ok, asked: "ab", write: client.ErrUnknown, stays: true},
-		{name: "a gateway's 502", a: []step{{status: 502}}, b: ok, asked: "ab", write: client.ErrUnknown, stays: true},
-		{name: "unknown", a: problem(504, wire.OutcomeUnknown), b: ok, asked: "ab", write: client.ErrUnknown, stays: true},
-		{name: "internal", a: problem(500, wire.Internal), b: ok, asked: "a", read: client.Internal, write: client.ErrUnknown, stays: true},
+		{name: "a gateway's 503", a: []step{{status: 503}}, b: ok, asked: "ab", write: client.OutcomeUnknown, stays: true},
+		{name: "a gateway's 502", a: []step{{status: 502}}, b: ok, asked: "ab", write: client.OutcomeUnknown, stays: true},
+		{name: "unknown", a: problem(504, wire.OutcomeUnknown), b: ok, asked: "ab", write: client.OutcomeUnknown, stays: true},
+		{name: "internal", a: problem(500, wire.Internal), b: ok, asked: "a", read: client.Internal, write: client.OutcomeUnknown, stays: true},
 		{name: "not found", a: problem(404, wire.NoNode), b: ok, asked: "a", read: client.NoNode, write: client.NoNode, stays: true},
 		{name: "too large", a: problem(413, wire.TooLarge), b: ok, asked: "a", read: client.TooLarge, write: client.TooLarge, stays: true},
 		{name: "disk full", a: problem(507, wire.DiskFull), b: ok, asked: "a", read: client.DiskFull, write: client.DiskFull, stays: true},
@@ -194,7 +194,7 @@ func TestHangingKeylessWriteIsUnknown(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{hang: true}}, "b": {{status: 200}}}}
 		c := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: net}, Timeout: 5 * time.Second})
 		_, err := c.Keyless().Put(t.Context(), "/a", nil, client.CreateOnly())
-		if !errors.Is(err, client.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) || !slices.Equal(net.asked, []string{"a"}) {
+		if !errors.Is(err, client.OutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) || !slices.Equal(net.asked, []string{"a"}) {
 			t.Errorf("Put() = %v after requests to %v, want an unknown outcome at the deadline, after only a", err, net.asked)
 		}
 	})
@@ -220,7 +220,7 @@ func TestCancelledBeforeSending(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := c.Put(ctx, "/a", nil, client.Any())
-	if errors.Is(err, client.ErrUnknown) || !errors.Is(err, context.Canceled) || net.asked != nil {
+	if errors.Is(err, client.OutcomeUnknown) || !errors.Is(err, context.Canceled) || net.asked != nil {
 		t.Errorf("Put() = %v after requests to %v, want a cancellation and no request", err, net.asked)
 	}
 }
@@ -254,7 +254,7 @@ func TestFailoverWorksOverRealSockets(t *testing.T) {
 		io.Copy(io.Discard, r.Body)
 		panic(http.ErrAbortHandler)
 	})
-	if _, err := c.Keyless().Put(t.Context(), "/a", []byte("y"), client.Any()); !errors.Is(err, client.ErrUnknown) {
+	if _, err := c.Keyless().Put(t.Context(), "/a", []byte("y"), client.Any()); !errors.Is(err, client.OutcomeUnknown) {
 		t.Errorf("an aborted Put() = %v, want an unknown outcome", err)
 	}
 	if n := len(up.Requests()) - before; n != 1 {

@@ -124,12 +124,6 @@ func (q *Queue) Remove(name string) {
 	}
 }
 
-// Has reports whether p is in the queue.
-func (q *Queue) Has(p Place) bool {
-	_, ok := q.byNumber.Get(&entry{Place: p})
-	return ok
-}
-
 // Len returns the number of entries, including the holders.
 func (q *Queue) Len() int { return q.byNumber.Len() }
 

@@ -73,7 +73,7 @@ func start(t *testing.T, n *peertest.Network, name string, all []string) *node {
 	}
 	quiet := hclog.NewNullLogger()
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: m.RaftLayer(name + ":7"), MaxPool: 3, Timeout: 5 * time.Second, MaxRPCsInFlight: 1, Logger: quiet,
+		Stream: m.RaftLayer(name+":7", RequestStallTimeout), MaxPool: 3, Timeout: 5 * time.Second, MaxRPCsInFlight: 1, Logger: quiet,
 	})
 	rc := raft.DefaultConfig()
 	rc.LocalID, rc.Logger, rc.TrailingLogs = raft.ServerID(name), quiet, 10
@@ -189,8 +189,8 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 		n := peertest.New()
 		ash := member(t, n, "ash", nil)
 		birch := member(t, n, "birch", nil)
-		first := ash.RaftLayer("ash:7")
-		out := birch.RaftLayer("birch.example:7")
+		first := ash.RaftLayer("ash:7", RequestStallTimeout)
+		out := birch.RaftLayer("birch.example:7", RequestStallTimeout)
 		if got := out.Addr().String(); got != "birch.example:7" {
 			t.Errorf("Addr() = %q, want birch.example:7", got)
 		}
@@ -208,7 +208,7 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 			t.Errorf("read %q, %v, want \"vote\"", got, err)
 		}
 
-		second := ash.RaftLayer("ash:7")
+		second := ash.RaftLayer("ash:7", RequestStallTimeout)
 		if _, err := first.Accept(); err == nil {
 			t.Error("Accept() succeeded on the replaced layer, want an error")
 		}
@@ -252,8 +252,8 @@ func TestRaftAddressCarriesAnOptionalMemberName(t *testing.T) {
 		n := peertest.New()
 		ash := member(t, n, "ash", nil)
 		birch := member(t, n, "birch", nil)
-		ash.RaftLayer("ash:7")
-		out := birch.RaftLayer("birch:7")
+		ash.RaftLayer("ash:7", RequestStallTimeout)
+		out := birch.RaftLayer("birch:7", RequestStallTimeout)
 		if c, err := out.Dial(RaftAddress(Target{"ash", "ash:7"}), time.Second); err != nil {
 			t.Errorf("Dial() with the right name failed: %v", err)
 		} else {

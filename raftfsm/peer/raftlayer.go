@@ -33,13 +33,8 @@ func raftTarget(a raft.ServerAddress) Target {
 // Closing the layer closes its incoming and outgoing connections, because NetworkTransport closes its layer but not its
 // pooled connections. Calling RaftLayer again replaces and closes the previous layer.
 //
-// If an incoming request stalls for RequestStallTimeout, its connection is closed.
-func (m *Mux) RaftLayer(advertise string) raft.StreamLayer {
-	return m.RaftLayerWithTimeout(advertise, RequestStallTimeout)
-}
-
-// RaftLayerWithTimeout is like RaftLayer, with stallTimeout in place of RequestStallTimeout.
-func (m *Mux) RaftLayerWithTimeout(advertise string, stallTimeout time.Duration) raft.StreamLayer {
+// If an incoming request stalls for stallTimeout, its connection is closed.
+func (m *Mux) RaftLayer(advertise string, stallTimeout time.Duration) raft.StreamLayer {
 	l := &raftLayer{
 		stallTimeout: stallTimeout,
 		mux:          m,

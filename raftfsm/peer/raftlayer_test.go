@@ -15,7 +15,7 @@ func TestClosingTheRaftLayerCancelsPendingDials(t *testing.T) {
 		if _, err := n.Listen("frozen:7"); err != nil {
 			t.Fatal(err)
 		}
-		layer := member(t, n, "a", nil).RaftLayer("a:7")
+		layer := member(t, n, "a", nil).RaftLayer("a:7", RequestStallTimeout)
 		done := make(chan error, 1)
 		go func() {
 			_, err := layer.Dial(RaftAddress(at("frozen")), time.Hour)

@@ -17,8 +17,8 @@ import (
 func TestRaftRequestMayBeSlowButMustNotStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		receiver := member(t, n, "ash", nil).RaftLayer("ash:7")
-		out, err := member(t, n, "birch", nil).RaftLayer("birch:7").Dial(RaftAddress(at("ash")), time.Second)
+		receiver := member(t, n, "ash", nil).RaftLayer("ash:7", RequestStallTimeout)
+		out, err := member(t, n, "birch", nil).RaftLayer("birch:7", RequestStallTimeout).Dial(RaftAddress(at("ash")), time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}

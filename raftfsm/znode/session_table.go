@@ -129,16 +129,6 @@ func (s *Sessions) Ephemerals(o Owner) iter.Seq[Path] {
 	}
 }
 
-// EphemeralsBelow is like Ephemerals, but yields only descendants of p.
-func (s *Sessions) EphemeralsBelow(o Owner, p Path) iter.Seq[Path] {
-	below := p.Child("")
-	return func(yield func(Path) bool) {
-		treeOf(s.ephemerals).Ascend(ephemeral{o, below}, func(e ephemeral) bool {
-			return e.owner == o && strings.HasPrefix(e.path.s, below.s) && yield(e.path)
-		})
-	}
-}
-
 // Watches yields a session's watches, by path, then mode.
 func (s *Sessions) Watches(o Owner) iter.Seq[*Watch] {
 	return func(yield func(*Watch) bool) {

@@ -1,6 +1,6 @@
 // Package statefulset makes the decisions for members that run as the pods of Kubernetes StatefulSets: whether a pod
 // with an empty volume may bootstrap or join a cluster (Pod), and how the membership reaches a new number of replicas
-// (Resize). It does not use the Kubernetes API, and its callers supply the network. docs/design/statefulset.md explains
+// (Resizer). It does not use the Kubernetes API, and its callers supply the network. docs/design/statefulset.md explains
 // why the decisions are safe.
 package statefulset
 

@@ -40,11 +40,6 @@ type Resizer struct {
 	transfers map[string]int // how often each voter was asked to take over
 }
 
-// Resize is like Resizer.Step, but does not know which voters have failed to take over in earlier calls.
-func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replicas, restart bool) (string, error) {
-	return new(Resizer).Step(ctx, c, report, r, restart)
-}
-
 // Step makes the next change that brings the membership in the leader's report closer to r, and describes it. It
 // returns "" and no error if there is nothing left to change. The caller must fetch a new report for each call.
 //

@@ -50,7 +50,7 @@ func (c *model) Transfer(_ context.Context, to string) (*wire.Cluster, error) {
 func (c *model) resize(t *testing.T, r Replicas, afterStep func()) (steps []string, err error) {
 	t.Helper()
 	for range 2 * maxMembers {
-		step, err := Resize(t.Context(), c, &c.ClusterReport, r, c.restart)
+		step, err := new(Resizer).Step(t.Context(), c, &c.ClusterReport, r, c.restart)
 		if step == "" || err != nil {
 			return steps, err
 		}
