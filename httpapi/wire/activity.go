@@ -32,7 +32,7 @@ type TimelineEntry struct {
 type Timeline struct {
 	// Entries is sorted by time, the newest first.
 	Entries []TimelineEntry `json:"entries"`
-	// Silent names the members that did not contribute just now, because they are unreachable or run an older release.
+	// Silent names the members that did not contribute just now, because they are unreachable.
 	Silent []string `json:"silent"`
 }
 
