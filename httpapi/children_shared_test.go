@@ -425,13 +425,7 @@ func TestAPollThatWaitsForACPUDelaysNoOther(t *testing.T) {
 		r.register("a", strings.Repeat("x", 100_000))
 		tag := r.list("", "", "").tag()
 		r.startSharing("")
-		table := httpapi.LimitsOf(r.api)
-		for range table.Limit(limits.Compute) {
-			if err := table.Acquire(limits.Compute); err != nil {
-				t.Fatal(err)
-			}
-			defer table.Release(limits.Compute)
-		}
+		defer takeComputeSlots(t, r.api)()
 		if r.list("ann", "&wait=1m", "").isDone() {
 			t.Error("a poll of a large page returned while all compute slots were taken, want it to wait")
 		}

@@ -88,9 +88,7 @@ func fillReport(row *wire.MemberReport, r *Report, newest znode.Zxid) {
 	row.Znodes, row.DataBytes, row.DiskFreeBytes, row.DiskFull = r.Znodes, r.DataBytes, r.DiskFree, r.DiskFull
 	row.Sessions, row.Streams, row.Version, row.UptimeMs = r.Sessions, r.Streams, r.Version, r.UptimeMs
 	row.MaxClusterVersion, row.ManualUpgrade = int(r.LogVersion), r.HoldsUpgrade
-	if r.Health != nil {
-		row.Unhealthy = string(r.Health.Cause)
-	}
+	row.Unhealthy = string(r.Health.Cause)
 }
 
 // postSync handles POST /v1/sync. It responds once this member has applied everything that was committed when the

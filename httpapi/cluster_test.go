@@ -220,7 +220,7 @@ func TestTheStatusDescribesVersionsHealthAndAwaitedData(t *testing.T) {
 	for _, awaits := range []bool{false, true} {
 		withClients(t, (&detailedCluster{awaitsData: awaits}).configure, func(c *testClients) {
 			c.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2"}}, Reports: map[string]httpapi.Report{
-				"n2": {Ready: true, RequiresSeed: true, LogVersion: 9, HoldsUpgrade: true, Health: &command.HealthReport{Health: command.Health{Cause: "disk"}}},
+				"n2": {Ready: true, RequiresSeed: true, LogVersion: 9, HoldsUpgrade: true, Health: command.HealthReport{Health: command.Health{Cause: "disk"}}},
 			}})
 			for _, query := range []string{"", "?verbose=true"} {
 				got := read[wire.Cluster](c.do(operator, "GET /v1/cluster"+query))

@@ -15,7 +15,6 @@ import (
 	"time"
 	"weak"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
@@ -101,18 +100,11 @@ func TestRejectedDocumentWritesExplainTheErrorAndChangeNothing(t *testing.T) {
 // idempotency key succeeds.
 func TestDocumentWaitsOnlyBrieflyToBeParsed(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
-		table := httpapi.LimitsOf(c.api)
-		for range table.Limit(limits.Compute) {
-			if err := table.Acquire(limits.Compute); err != nil {
-				t.Fatal(err)
-			}
-		}
+		release := takeComputeSlots(t, c.api)
 		const request = putApp + "\nIdempotency-Key: k\n\na: 1"
 		waiting := c.begin(hog, request, nil)
 		time.Sleep(2 * limits.MaxQueueWait)
-		for range table.Limit(limits.Compute) {
-			table.Release(limits.Compute)
-		}
+		release()
 		waiting.wait().is(429)
 		c.do(hog, getApp).is(404)
 		c.do(hog, request).is(200)

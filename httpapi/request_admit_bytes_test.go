@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -173,20 +174,13 @@ func TestLargeRecursiveDeletesAreProposedOneAtATime(t *testing.T) {
 func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
 		createChildren(c.server, 8000, 0)
-		table := httpapi.LimitsOf(c.api)
-		for range table.Limit(limits.Compute) {
-			if err := table.Acquire(limits.Compute); err != nil {
-				t.Fatal(err)
-			}
-		}
+		release := takeComputeSlots(t, c.api)
 		long := append(c.flood(hog, 10, "GET /v1/children/app"), c.flood(hog, 10, "GET /v1/tree/app?count=true")...)
 		c.do(modest, "GET /v1/children/app?limit=100").is(200)
 		if waiting := c.usage(limits.Compute).Waiting; waiting != 20 {
 			t.Errorf("%d requests wait for a compute slot, want 20", waiting)
 		}
-		for range table.Limit(limits.Compute) {
-			table.Release(limits.Compute)
-		}
+		release()
 		if got := statuses(long); got[200] != 20 {
 			t.Errorf("the statuses are %v, want 200 for all 20", got)
 		}
@@ -360,4 +354,22 @@ func TestExpensiveParsesTakeTurnsOnManyCPUs(t *testing.T) {
 			call.wait().is(200)
 		}
 	})
+}
+
+// takeComputeSlots occupies every compute slot until release is called.
+func takeComputeSlots(t *testing.T, api *httpapi.API) (release func()) {
+	t.Helper()
+	table := httpapi.LimitsOf(api)
+	claims := make([]limits.Claim, table.Limit(limits.Compute))
+	for i := range claims {
+		table.Open(&claims[i], limits.ClientID{User: "busy" + strconv.Itoa(i)}, time.Now())
+		if err := claims[i].Acquire(limits.Compute, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return func() {
+		for i := range claims {
+			claims[i].Close()
+		}
+	}
 }

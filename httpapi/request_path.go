@@ -52,7 +52,7 @@ func unescapePath(escaped string) (string, error) {
 
 func badPath(s string, err error) *problem {
 	p := newProblem(wire.BadArguments, err.Error())
-	const enough = znode.LegacyPathBytes
+	const enough = 4096
 	p.Path = strings.ToValidUTF8(s[:min(len(s), enough)], "\uFFFD")
 	return p
 }

@@ -85,7 +85,7 @@ func TestManyChildrenAreStreamed(t *testing.T) {
 	const children = 20_000
 	txn := &znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/dir"), "")}}
 	for i := range children {
-		if txn.Ops = append(txn.Ops, znode.CreateOp(znode.MustPath(fmt.Sprintf("/dir/child-%07d", i)), "x", znode.Persistent)); len(txn.Ops) == znode.LegacyTxnOps {
+		if txn.Ops = append(txn.Ops, znode.CreateOp(znode.MustPath(fmt.Sprintf("/dir/child-%07d", i)), "x", znode.Persistent)); len(txn.Ops) == znode.BatchOps {
 			propose(t, s.Node, txn)
 			txn.Ops = nil
 		}

@@ -187,7 +187,7 @@ func (w *streamServer) evictHistory() {
 	w.t.Helper()
 	long := "/" + strings.Repeat("l", znode.LegacyPathBytes-1)
 	w.run(nil, znode.PutOp(znode.MustPath(long), ""))
-	ops := make([]znode.Op, znode.LegacyTxnOps)
+	ops := make([]znode.Op, znode.BatchOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(znode.MustPath(long), "")
 	}

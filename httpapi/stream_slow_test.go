@@ -76,11 +76,11 @@ func TestLargeMessagesWaitForBufferSpace(t *testing.T) {
 		now, _ := w.State()
 		zxid := strconv.FormatUint(uint64(now.Zxid), 10)
 		var ops []znode.Op
-		for range znode.LegacyTxnOps {
+		for range znode.BatchOps {
 			ops = append(ops, znode.SetOp(big, ""))
 		}
 		w.run(nil, ops...)
-		fit := httpapi.MaxStreamBytes / (znode.LegacyTxnOps * len(path))
+		fit := httpapi.MaxStreamBytes / (znode.BatchOps * len(path))
 		given, waiting := 0, 0
 		for range clients {
 			conn := w.rawWatch("/v1/watch?recursive=true&since=" + zxid)

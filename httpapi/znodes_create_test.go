@@ -140,7 +140,7 @@ func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	created := 0
 	for created < znode.MaxTreeDelete {
 		var ops []znode.Op
-		for ; len(ops) < znode.LegacyTxnOps && created < znode.MaxTreeDelete; created++ {
+		for ; len(ops) < znode.BatchOps && created < znode.MaxTreeDelete; created++ {
 			path := "/top"
 			if created > 0 {
 				path = fmt.Sprintf("/top/%d", created)

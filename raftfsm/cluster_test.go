@@ -226,7 +226,7 @@ func clearAll(t *testing.T, c *raftfsmtest.Cluster) {
 	for n := range s.Tree.Children(znode.Root, "") {
 		all = append(all, znode.DeleteOp(n.Path()))
 	}
-	for ops := range slices.Chunk(all, znode.LegacyTxnOps) {
+	for ops := range slices.Chunk(all, znode.BatchOps) {
 		mustPropose(t, c, l, ops...)
 	}
 }

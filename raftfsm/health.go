@@ -146,11 +146,11 @@ func (j *judge) probed(answered, confirmed bool, commit uint64) {
 	}
 }
 
-// reported records another member's report, which must have its Health.
+// reported records another member's report.
 func (j *judge) reported(name string, r *Report) {
 	j.peers[name] = peerProgress{
 		at: j.now, ready: r.Ready, applied: r.AppliedIndex, diskFull: r.DiskFull,
-		HealthReport: *r.Health, pace: time.Duration(r.Health.PaceMs) * time.Millisecond,
+		HealthReport: r.Health, pace: time.Duration(r.Health.PaceMs) * time.Millisecond,
 	}
 }
 

@@ -16,7 +16,7 @@ func runJudge(length time.Duration, step func(now time.Duration, commit uint64, 
 		step(j.now, commit, &o)
 		j.observe(healthTick, o)
 		j.probed(true, true, commit)
-		j.reported("m0", &Report{Ready: true, AppliedIndex: commit, Health: &command.HealthReport{}})
+		j.reported("m0", &Report{Ready: true, AppliedIndex: commit, Health: command.HealthReport{}})
 		if j.verdict.level != level {
 			level = j.verdict.level
 			levels, times = append(levels, level), append(times, j.now)
@@ -109,7 +109,7 @@ func TestAnAppendThatWaitsForTheJournalIsNoStallOnEquallySlowDisks(t *testing.T)
 	j := newJudge(DefaultHeartbeat)
 	for j.now < 7*sync {
 		j.probed(true, true, 2)
-		j.reported("m0", &Report{Ready: true, AppliedIndex: 2, Health: &command.HealthReport{PaceMs: sync.Milliseconds()}})
+		j.reported("m0", &Report{Ready: true, AppliedIndex: 2, Health: command.HealthReport{PaceMs: sync.Milliseconds()}})
 		j.observe(healthTick, observation{role: role{term: 2, leader: "m0"}, ready: true, applied: 1, storeWait: j.now + healthTick})
 		if j.verdict.level != command.Healthy {
 			t.Fatalf("verdict = %+v after %v, want healthy", j.verdict, j.now)
@@ -151,7 +151,7 @@ func TestALeaderIsStuckOnlyIfItWaitsForNothing(t *testing.T) {
 func TestASickMemberWithoutAQuorumIsDetachedUnlessAnotherIsAhead(t *testing.T) {
 	for reachable, want := range map[bool]command.HealthLevel{true: command.Sick, false: command.Detached} {
 		j := newJudge(DefaultHeartbeat)
-		ahead := &Report{Ready: true, AppliedIndex: 2, Health: &command.HealthReport{}}
+		ahead := &Report{Ready: true, AppliedIndex: 2, Health: command.HealthReport{}}
 		for j.now < 10*time.Second {
 			j.probed(true, true, 2)
 			j.reported("m0", ahead)

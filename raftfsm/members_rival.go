@@ -156,7 +156,7 @@ func (n *Node) contactRival(s server) (Report, error) {
 	if !otherLineage && !n.hasOtherClusterID(s) || !report.Ready {
 		return report, errNoRival
 	}
-	if h := report.Health; h != nil && h.Level >= command.Detached && h.Cause != command.CauseSecondCluster {
+	if h := report.Health; h.Level >= command.Detached && h.Cause != command.CauseSecondCluster {
 		return report, errNoRival
 	}
 	if s.Voter {

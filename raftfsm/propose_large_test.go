@@ -10,15 +10,15 @@ import (
 )
 
 // A transaction succeeds through a follower if its number of ops, path lengths and data are all at the limits of older
-// versions (LegacyTxnOps, LegacyPathBytes and LegacyTxnBytes). So does one that also has MaxTags version conditions on
+// versions (BatchOps, LegacyPathBytes and BatchBytes). So does one that also has MaxTags version conditions on
 // each op.
 func TestATransactionAtTheLegacyLimitsIsForwardedByAFollower(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
 		name := "/" + strings.Repeat("x", znode.LegacyPathBytes-6)
-		ops := make([]znode.Op, znode.LegacyTxnOps)
+		ops := make([]znode.Op, znode.BatchOps)
 		for i := range ops {
-			ops[i] = znode.CreateOp(path(fmt.Sprintf("%s%05d", name, i)), strings.Repeat("d", znode.LegacyTxnBytes/znode.LegacyTxnOps), znode.Persistent)
+			ops[i] = znode.CreateOp(path(fmt.Sprintf("%s%05d", name, i)), strings.Repeat("d", znode.BatchBytes/znode.BatchOps), znode.Persistent)
 		}
 		mustPropose(t, c, f, ops...)
 		tags := make([]znode.Tag, znode.MaxTags)

@@ -219,7 +219,6 @@ func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) 
 		{name: "another lineage", change: func(r *request, _ request) { r.Lineage++ }},
 		{name: "a former holder of the seat", change: func(r *request, _ request) { r.Seat = "elsewhere:7" }},
 		{name: "a removed member", change: func(r *request, _ request) { r.Caller = "removed" }},
-		{name: "an older member", change: func(r *request, _ request) { r.Older = true }},
 		{name: "a copy of the leader", change: func(r *request, ofLeader request) { *r = ofLeader }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

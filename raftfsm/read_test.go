@@ -47,7 +47,6 @@ type ReadIndexRequest struct {
 	Term    uint64
 	Lineage znode.Lineage
 	Seat    string
-	Older   bool // the request has no payload, like that of an older member
 }
 
 // ReadIndexRequestOf returns the request that a member would send now.
@@ -58,10 +57,7 @@ func ReadIndexRequestOf(n *Node) ReadIndexRequest {
 
 // Deliver passes the request to a leader without using the network.
 func (r ReadIndexRequest) Deliver(ctx context.Context, leader *Node) error {
-	var payload []byte
-	if !r.Older {
-		payload = encodeConfirmation(r.Term, r.Lineage, r.Seat)
-	}
+	payload := encodeConfirmation(r.Term, r.Lineage, r.Seat)
 	_, err := leader.onReadIndex(ctx, peer.Peer{Name: r.Caller}, kindReadIndex, payload)
 	return err
 }

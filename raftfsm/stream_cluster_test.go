@@ -89,7 +89,7 @@ func flood(t *testing.T, c *servedCluster, through int) {
 	t.Helper()
 	long := path("/" + strings.Repeat("x", 4000))
 	mustPropose(t, c.Cluster, through, znode.PutOp(long, ""))
-	ops := make([]znode.Op, znode.LegacyTxnOps)
+	ops := make([]znode.Op, znode.BatchOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(long, "")
 	}

@@ -205,8 +205,7 @@ func (n *Node) callElection(ctx context.Context, r role, next successor) error {
 }
 
 // sendElectionCall calls send, and repeats it on dead connections while the election is still wanted. A connection can also end
-// after it has delivered the call, and releases before 0.19.0 obey a repeat even after that election. The error is an
-// electionPendingError if any attempt may have had an effect.
+// after it has delivered the call. The error is an electionPendingError if any attempt may have had an effect.
 func sendElectionCall(send func() error, wanted func() bool) error {
 	pending := false
 	err := skipDeadConns(func() error {
@@ -369,10 +368,8 @@ func (n *Node) askSuccessors(ctx context.Context, voters []server, timeout time.
 			candidate.roundTrip = min(candidate.roundTrip, time.Since(asked))
 		}
 		candidate.diskFull = report.DiskFull
-		if h := report.Health; h != nil {
-			candidate.unfit = h.UnfitToLead
-			candidate.wasStuck = h.WasStuckAsLeader
-		}
+		candidate.unfit = report.Health.UnfitToLead
+		candidate.wasStuck = report.Health.WasStuckAsLeader
 		return candidate, nil
 	})
 }

@@ -18,7 +18,7 @@ import (
 //
 // Only the timing changes. The library still checks the timeout itself and holds a pre-vote and an election as usual,
 // so a wrong or outdated status cannot depose a leader that a quorum still hears from. If the voters do not reach
-// agreement, for example because some run an older version, the library's own timers start the election.
+// agreement, the library's own timers start the election.
 
 // pollsPerHeartbeat is how many times per Config.Heartbeat a voter polls the others while the leader is silent.
 const pollsPerHeartbeat = 100

@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The upgrade tests build earlier releases.
+          fetch-depth: 0 # The upgrade tests build the previous release.
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:

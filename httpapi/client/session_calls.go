@@ -90,8 +90,7 @@ func (c *Client) Sessions(ctx context.Context) iter.Seq2[wire.SessionRow, error]
 	return c.SessionsOf(ctx, "")
 }
 
-// SessionsOf is like Sessions, but yields only the sessions of a user, unless user is "". Sessions have users from
-// cluster version 9.
+// SessionsOf is like Sessions, but yields only the sessions of a user, unless user is "".
 func (c *Client) SessionsOf(ctx context.Context, user string) iter.Seq2[wire.SessionRow, error] {
 	return func(yield func(wire.SessionRow, error) bool) {
 		v := url.Values{"limit": {strconv.Itoa(DefaultPage)}}

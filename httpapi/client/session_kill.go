@@ -12,7 +12,7 @@ import (
 type SessionFilter struct {
 	From string // the IP address from which the session was opened, or a CIDR range that contains it
 	Name string // the name that the session was given when it was opened
-	User string // the verified user of the session; it requires cluster version 9
+	User string // the verified user of the session
 }
 
 // KillSessions ends all sessions that match the filter when it is called, and returns their number. Sessions that are

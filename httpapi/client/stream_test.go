@@ -153,8 +153,8 @@ func TestWatchResumesExactlyWhereverItsConnectionBreaks(t *testing.T) {
 	}
 }
 
-// A watch delivers reset events and continues after them. It skips a reset to a lower zxid, which an older release
-// sends after the cluster has lost its data, and reconnects instead.
+// A watch delivers reset events and continues after them. It skips a reset to a lower zxid, which would
+// make it read backwards, and reconnects instead.
 func TestWatchReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}

@@ -127,8 +127,7 @@ groups:
           description: "The member is disconnected from the leader or has been removed from the cluster."
 
       - alert: HoltPeersMissing
-        # The second condition covers releases that lack the first metric.
-        expr: holt_voters_disconnected > 0 or holt_peers_connected < holt_voters - 1
+        expr: holt_voters_disconnected > 0
         for: 2m
         labels: {severity: ticket}
         annotations:

@@ -150,16 +150,13 @@ func TestExpandReplacesAuthWithTheCallersIdentities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bob, subject, addr := DigestOf("bob", "b"), ID{X509, "CN=bob"}, ID{IP, "10.1.2.3"}
-	all, err := Expand(entries, mustWho(t, addr, bob, OldDigestOf("bob", "b"), subject))
+	bob, subject := DigestOf("bob", "b"), ID{X509, "CN=bob"}
+	all, err := Expand(entries, []ID{bob, subject})
 	if want := []Entry{{bob, Read | Write}, {subject, Read | Write}, {ID{World, Anyone}, Read}}; err != nil || !slices.Equal(all, want) {
 		t.Errorf("Expand() = %v, %v, want %v", all, err, want)
 	}
-	if all, err := Expand(entries, mustWho(t, ID{SASL, "kafka"})); err != nil || all[0].String() != "sasl:kafka:rw" {
-		t.Errorf("Expand() with a SASL login = %v, %v, want sasl:kafka:rw first", all, err)
-	}
-	if _, err := Expand(entries, mustWho(t, addr)); err != ErrNobody {
-		t.Errorf("Expand() with only an address = %v, want ErrNobody", err)
+	if _, err := Expand(entries, nil); err != ErrNobody {
+		t.Errorf("Expand() without an identity = %v, want ErrNobody", err)
 	}
 	if _, err := NewList(entries); err == nil {
 		t.Error("NewList() accepted an unexpanded auth entry")
@@ -263,7 +260,7 @@ func TestListsAreLimitedInCountAndSize(t *testing.T) {
 		{1024, 65, false, false},
 		{1025, 10, false, false},
 	} {
-		entries, _ := ExpandTo([]Entry{{ID{Scheme: Auth}, Read}}, subjectsOfSize(tt.entries, tt.size))
+		entries, _ := Expand([]Entry{{ID{Scheme: Auth}, Read}}, subjectsOfSize(tt.entries, tt.size))
 		if l, err := NewList(entries); (err == nil) != tt.valid || l.ExceedsLegacyLimits() != tt.large {
 			t.Errorf("NewList() = %v and ExceedsLegacyLimits() = %t, want %+v", err, l.ExceedsLegacyLimits(), tt)
 		}

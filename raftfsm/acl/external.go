@@ -7,9 +7,7 @@ import (
 )
 
 // An external identity is one that another system vouches for: a SASL name, or a user or group with a prefixed name
-// such as k8s:billing. Local names contain no colon, so an external identity can never pass for a local one. External
-// identities may enter the log only from cluster version 9 on. That also applies to a ZooKeeper digest without a user
-// name, which therefore counts as external.
+// such as k8s:billing. Local names contain no colon, so an external identity can never pass for a local one.
 
 // MaxPrefixedNameBytes limits the length of a prefixed user or group name, including its prefix.
 const MaxPrefixedNameBytes = maxUserBytes

@@ -86,7 +86,7 @@ func (id ID) encodedName() string {
 // IsOpen reports whether l is the open list, world:anyone:cdrwa.
 func (l List) IsOpen() bool { return l == List{} }
 
-// ExceedsLegacyLimits reports whether l is too long for the members that do not support cluster version 9.
+// ExceedsLegacyLimits reports whether l is too long for the rules before cluster version 9.
 func (l List) ExceedsLegacyLimits() bool {
 	s := l.Encoded()
 	if len(s) > legacyListBytes {

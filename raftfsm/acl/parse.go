@@ -126,20 +126,8 @@ func cutFields(entry string) (t EntryText, ok bool) {
 // certificate.
 var ErrNobody = errors.New("the scheme auth stands for the caller, but the request has neither a login nor a client certificate")
 
-// Expand replaces each Auth entry with the caller's digests, SASL name and certificate subject. The caller's IP
-// address is not included.
-func Expand(entries []Entry, who Who) ([]Entry, error) {
-	var ids []ID
-	for id := range who.IDs() {
-		if id.Scheme == Digest || id.Scheme == X509 || id.Scheme == SASL {
-			ids = append(ids, id)
-		}
-	}
-	return ExpandTo(entries, ids)
-}
-
-// ExpandTo replaces each Auth entry with one entry for each of the given identities.
-func ExpandTo(entries []Entry, ids []ID) ([]Entry, error) {
+// Expand replaces each Auth entry with one entry for each of the given identities.
+func Expand(entries []Entry, ids []ID) ([]Entry, error) {
 	var all []Entry
 	for _, e := range entries {
 		if e.Scheme != Auth {

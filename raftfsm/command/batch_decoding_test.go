@@ -118,7 +118,7 @@ func TestLargestBatchFits(t *testing.T) {
 		id := acl.ID{Scheme: acl.X509, Name: strings.Repeat(string(rune('a'+i%2)), acl.MaxIDBytes)}
 		txn := znode.Txn{Session: &ann, Who: who(id, id, id, id)}
 		for range MaxBatchOps / MaxBatchTxns {
-			txn.Ops = append(txn.Ops, znode.SetOp(p, strings.Repeat("x", znode.LegacyTxnBytes/MaxBatchOps), tags...))
+			txn.Ops = append(txn.Ops, znode.SetOp(p, strings.Repeat("x", znode.BatchBytes/MaxBatchOps), tags...))
 		}
 		txn.Once = znode.NewOnce("k", &txn)
 		c.Txns = append(c.Txns, txn)

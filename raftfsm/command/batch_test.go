@@ -79,8 +79,8 @@ func TestTruncatedOrOversizedBatchIsRejected(t *testing.T) {
 		{"too many transactions", of(MaxBatchTxns+1, 1, 1), false},
 		{"as many ops as the limit allows", of(2, MaxBatchOps/2, 1), true},
 		{"too many ops", of(2, MaxBatchOps/2+1, 1), false},
-		{"as much data as the limit allows", of(4, 1, znode.LegacyTxnBytes/4), true},
-		{"too much data", of(5, 1, znode.LegacyTxnBytes/4), false},
+		{"as much data as the limit allows", of(4, 1, znode.BatchBytes/4), true},
+		{"too much data", of(5, 1, znode.BatchBytes/4), false},
 	} {
 		if err := tt.c.Validate(); (err == nil) != tt.ok {
 			t.Errorf("%s: Validate() = %v, want success: %t", tt.name, err, tt.ok)

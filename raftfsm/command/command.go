@@ -19,8 +19,8 @@ const (
 	MaxBatchTxns = 256
 	// MaxBatchOps and MaxBatchBytes limit the total number of ops, and the total size of their data and ACLs, in a
 	// command with several transactions. A single transaction is subject only to znode.TxnLimits.
-	MaxBatchOps   = znode.LegacyTxnOps
-	MaxBatchBytes = znode.LegacyTxnBytes
+	MaxBatchOps   = znode.BatchOps
+	MaxBatchBytes = znode.BatchBytes
 	// MaxCommandBytes limits the size of an encoded command. It allows for the most data and paths that a transaction
 	// can have, and 30 bytes for each of the most ops, which is more than an op from a client needs on average.
 	MaxCommandBytes = 2*znode.MaxLargeTxnBytes + 30*znode.MaxTxnWork

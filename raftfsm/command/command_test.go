@@ -238,7 +238,7 @@ func TestOversizedCommandIsRejected(t *testing.T) {
 	}
 }
 
-// A transaction that reaches LegacyTxnOps, LegacyTxnBytes and LegacyPathBytes, with MaxTags on each op, fits in
+// A transaction that reaches BatchOps, BatchBytes and LegacyPathBytes, with MaxTags on each op, fits in
 // MaxCommandBytes and survives a round trip.
 func TestLargestCommandFits(t *testing.T) {
 	p := znode.MustPath("/" + strings.Repeat("x", znode.LegacyPathBytes-1))
@@ -247,8 +247,8 @@ func TestLargestCommandFits(t *testing.T) {
 		tags[i] = znode.Tag{Version: -1, Czxid: math.MaxUint64}
 	}
 	c := &Command{Origin: math.MaxUint64, Seq: math.MaxUint64, Txns: make([]znode.Txn, 1)}
-	for range znode.LegacyTxnOps {
-		c.Txns[0].Ops = append(c.Txns[0].Ops, znode.SetOp(p, strings.Repeat("x", znode.LegacyTxnBytes/znode.LegacyTxnOps), tags...))
+	for range znode.BatchOps {
+		c.Txns[0].Ops = append(c.Txns[0].Ops, znode.SetOp(p, strings.Repeat("x", znode.BatchBytes/znode.BatchOps), tags...))
 	}
 	b := c.Append(nil)
 	if len(b) > MaxCommandBytes || len(b) > c.Size() {

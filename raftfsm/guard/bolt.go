@@ -30,7 +30,7 @@ func boltOptions() *bbolt.Options {
 	}
 }
 
-// OpenBolt opens or creates the log and stable store at path for exclusive use. If another process has it open, the
+// openBolt opens or creates the log and stable store at path for exclusive use. If another process has it open, the
 // error is a *StoreError with ReasonLocked. Everything that can be read from the returned store is durable.
 //
 // An earlier process may have been killed before it synced its last transaction, or its sync may have failed, in which
@@ -38,10 +38,8 @@ func boltOptions() *bbolt.Options {
 // after it has synced the pages that it refers to. raft-boltdb starts with an empty transaction, which copies the
 // contents of that page to the other meta page and syncs it. TestOpenBoltRewritesOnlyTheLastMetaPage verifies this.
 //
-// A damaged page can crash the process during the freelist scan, which bbolt runs in its own goroutine. OpenBolt
+// A damaged page can crash the process during the freelist scan, which bbolt runs in its own goroutine. openBolt
 // therefore inspects the pages first, and returns a *StoreError for damage.
-func OpenBolt(path string) (*Bolt, error) { return openBolt(osFiles{}, path) }
-
 func openBolt(names files, path string) (*Bolt, error) {
 	lock, err := lockDirectoryOf(path)
 	if err != nil {

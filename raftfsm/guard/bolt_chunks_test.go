@@ -24,7 +24,7 @@ func randomEntry(random *rand.ChaCha8, index uint64, size int) *raft.Log {
 
 func openChunkedBolt(t *testing.T, path string) *Bolt {
 	t.Helper()
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	t.Cleanup(func() { noError(t, db.Close()) })
 	db.mayChunk.Store(true)

@@ -10,7 +10,7 @@ import (
 // SetAll writes two keys in one bbolt transaction, and both are present after the database is reopened.
 func TestSetAllUsesOneTransaction(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	before, err := readCurrentMeta(path)
 	noError(t, err)
@@ -21,7 +21,7 @@ func TestSetAllUsesOneTransaction(t *testing.T) {
 		t.Errorf("SetAll used %d transactions, want 1", got)
 	}
 
-	db, err = OpenBolt(path)
+	db, err = openBolt(osFiles{}, path)
 	noError(t, err)
 	defer db.Close()
 	term, err1 := db.GetUint64([]byte(keyCurrentTerm))

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// The last meta page may not be durable, if the process was killed before its sync or the sync failed. OpenBolt therefore
+// The last meta page may not be durable, if the process was killed before its sync or the sync failed. openBolt therefore
 // writes its contents again, to the other meta page. It must write no other page: if the last transaction is not on the
 // disk, the pages that it freed are still needed.
 func TestOpenBoltRewritesOnlyTheLastMetaPage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
-	b, err := OpenBolt(path)
+	b, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	noError(t, b.StoreLogs(entries(1, 500, 1)))
 	noError(t, b.DeleteRange(1, 100))
@@ -32,7 +32,7 @@ func TestOpenBoltRewritesOnlyTheLastMetaPage(t *testing.T) {
 		return newest[pageHeaderSize:][:metaOffTxid], all[2*size:], max(first.txid, second.txid)
 	}
 	meta, pages, txid := read()
-	b, err = OpenBolt(path)
+	b, err = openBolt(osFiles{}, path)
 	noError(t, err)
 	defer b.Close()
 	metaAfter, pagesAfter, next := read()
@@ -40,6 +40,6 @@ func TestOpenBoltRewritesOnlyTheLastMetaPage(t *testing.T) {
 		t.Errorf("the newest meta page has transaction %d and contents %x, want %d and %x", next, metaAfter, txid+1, meta)
 	}
 	if !bytes.Equal(pagesAfter, pages) {
-		t.Error("OpenBolt() changed data pages, want only a meta page written")
+		t.Error("openBolt() changed data pages, want only a meta page written")
 	}
 }

@@ -59,7 +59,7 @@ func TestAZeroedPageIsDetectedOrHarmless(t *testing.T) {
 	const pages, last = 16, 400
 	dir := t.TempDir()
 	sound := filepath.Join(dir, "sound.db")
-	db, err := OpenBolt(sound)
+	db, err := openBolt(osFiles{}, sound)
 	noError(t, err)
 	want := entries(1, last, 1)
 	for run := range slices.Chunk(want, 100) {
@@ -97,7 +97,7 @@ func TestAZeroedPageIsDetectedOrHarmless(t *testing.T) {
 // readAll opens a store and compares every entry.
 func readAll(t *testing.T, path string, want []*raft.Log) {
 	t.Helper()
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	defer db.Close()
 	for _, w := range want {

@@ -202,7 +202,7 @@ func TestAnUpgradedDirectoryRequiresChecksums(t *testing.T) {
 
 func TestOpenStoreRefusesABoltFileThatLostItsLastEntry(t *testing.T) {
 	dir := checksummedDirectory(t)
-	db, err := OpenBolt(filepath.Join(dir, BoltFile))
+	db, err := openBolt(osFiles{}, filepath.Join(dir, BoltFile))
 	noError(t, err)
 	noError(t, errors.Join(db.DeleteRange(200, 200), db.Close()))
 	_, err = OpenStore(dir, testIdentity)
@@ -241,7 +241,7 @@ func TestInspectionAcceptsEveryFileThatBoltWrites(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	dir := t.TempDir()
 	path, copied := filepath.Join(dir, BoltFile), filepath.Join(dir, "copy")
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	defer db.Close()
 	first, next := uint64(1), uint64(1)
@@ -484,7 +484,7 @@ func TestAMisplacedEntryIsFatal(t *testing.T) {
 func TestInspectionFindsADamagedKey(t *testing.T) {
 	const first, last = 0x7a7a7a00, 0x7a7a7a7a // These keys resemble no other bytes in the file.
 	path := filepath.Join(t.TempDir(), BoltFile)
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	noError(t, errors.Join(db.StoreLogs(entries(first, last, 1)), db.Close()))
 	size, err := highWaterBytes(path)

@@ -287,7 +287,7 @@ func TestASlowAppendIsReportedToObserveAndCountedAsAStall(t *testing.T) {
 // bbolt has no checksum over its values, so it returns a damaged entry without an error.
 func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	data := []byte("the value a client was promised")
 	noError(t, db.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: data}, {Index: 2, Term: 1, Data: []byte("fine")}}))
@@ -301,7 +301,7 @@ func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 		return b
 	})
 
-	db, err = OpenBolt(path)
+	db, err = openBolt(osFiles{}, path)
 	noError(t, err)
 	defer db.Close()
 	var e raft.Log
@@ -354,7 +354,7 @@ func (monotonicStore) IsMonotonic() bool { return true }
 // mapped page beyond the end of the file would crash the process with a memory fault.
 func TestTruncatingAnOpenFileIsReportedAsFatal(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	noError(t, err)
 	defer db.Close()
 	noError(t, db.StoreLogs(entries(1, 5000, 1)))

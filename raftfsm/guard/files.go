@@ -38,7 +38,7 @@ func (osFiles) SyncDir(dir string) error {
 
 // makeDurable syncs the data directory and the snapshot directories. A process that was killed may have left directory
 // entries only in the page cache. The member is about to rely on them and report its state to its peers, so they must
-// survive a power failure. File contents were synced before the files were renamed, and OpenBolt takes care of raft.db.
+// survive a power failure. File contents were synced before the files were renamed, and openBolt takes care of raft.db.
 func makeDurable(names files, dir string) error {
 	if err := names.SyncDir(dir); err != nil {
 		return err

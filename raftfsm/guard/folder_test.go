@@ -145,7 +145,7 @@ func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 		}, testIdentity, ReasonForeign},
 		{"raft.db recreated", func(t *testing.T, dir string) {
 			noError(t, os.Remove(filepath.Join(dir, BoltFile)))
-			db, err := OpenBolt(filepath.Join(dir, BoltFile))
+			db, err := openBolt(osFiles{}, filepath.Join(dir, BoltFile))
 			noError(t, err)
 			noError(t, db.Close())
 		}, testIdentity, ReasonForeign},
@@ -171,9 +171,9 @@ func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 func TestBoltTakesAnEmptyFileForANewStore(t *testing.T) {
 	path := filepath.Join(usedDirectory(t), BoltFile)
 	damage(t, path, func([]byte) []byte { return nil })
-	db, err := OpenBolt(path)
+	db, err := openBolt(osFiles{}, path)
 	if err != nil {
-		t.Fatalf("OpenBolt() of the emptied file = %v, want nil; is the guard still needed?", err)
+		t.Fatalf("openBolt() of the emptied file = %v, want nil; is the guard still needed?", err)
 	}
 	defer db.Close()
 	if last, err := db.LastIndex(); err != nil || last != 0 {
@@ -213,7 +213,7 @@ func TestOpenStoreCompletesAnInterruptedFirstStart(t *testing.T) {
 // createUnusedBolt creates a raft.db that Raft has never used.
 func createUnusedBolt(t *testing.T, dir, storeID string) {
 	t.Helper()
-	db, err := OpenBolt(filepath.Join(dir, BoltFile))
+	db, err := openBolt(osFiles{}, filepath.Join(dir, BoltFile))
 	noError(t, err)
 	if storeID != "" {
 		noError(t, db.Set([]byte(keyStore), []byte(storeID)))
@@ -231,7 +231,7 @@ func TestAUsedStoreWithoutAnIdentityFileIsRefused(t *testing.T) {
 		"a vote of the library": func(s Raw) error { return s.SetUint64([]byte(keyVoteTerm), 1) },
 	} {
 		dir := t.TempDir()
-		db, err := OpenBolt(filepath.Join(dir, BoltFile))
+		db, err := openBolt(osFiles{}, filepath.Join(dir, BoltFile))
 		noError(t, err)
 		noError(t, use(db))
 		noError(t, db.Close())

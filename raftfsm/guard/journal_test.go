@@ -19,7 +19,7 @@ import (
 func directoryWithoutJournal(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	db, err := OpenBolt(filepath.Join(dir, BoltFile))
+	db, err := openBolt(osFiles{}, filepath.Join(dir, BoltFile))
 	noError(t, err)
 	noError(t, db.Set([]byte(keyStore), []byte("1234")))
 	noError(t, db.StoreLogs(entries(1, 100, 1)))

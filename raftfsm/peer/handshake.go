@@ -26,7 +26,7 @@ import (
 // to its sender. They cover the expected name, so a proof intended for one member cannot be relayed to another. If a
 // dialer accepts any member, its hello could be relayed to its own listener, which refuses it with SameName.
 //
-// Older programs reject any other version or length of a message, so additions travel in the dialer's nonce. It
+// A listener rejects any other version or length of a message, so additions travel in the dialer's nonce. It
 // starts with nonceMark and the tag of the dialed address, and its other 16 bytes are random.
 //
 // All numbers are single bytes and each message has a fixed-size header. The reader never reads past the end of a

@@ -258,8 +258,8 @@ func TestValidateExplainsAnInvalidConfig(t *testing.T) {
 	}
 }
 
-// Earlier releases treated extra bytes, such as a byte order mark, as part of the secret. A member with both forms
-// connects to members with either, in both directions. Each dial first tries the form that last worked.
+// A member with a secret and a former one connects to members with either, in both directions. Each dial first tries the
+// one that last worked.
 func TestMembersConnectWithEitherFormOfTheSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()

@@ -35,7 +35,7 @@ func TestCatchingUpIsCheap(t *testing.T) {
 	big := r.long()
 	from := r.Zxid()
 	for range 3 {
-		r.do(repeated(znode.LegacyTxnOps, write(big))...) // 4 MB each
+		r.do(repeated(znode.BatchOps, write(big))...) // 4 MB each
 	}
 	r.publish()
 	heap := func() uint64 {
@@ -63,8 +63,8 @@ func TestCatchingUpIsCheap(t *testing.T) {
 // once. Each subscription still receives its own.
 func TestLargeMessagesAreNotAllBuiltAtOnce(t *testing.T) {
 	for name, tt := range map[string]struct{ subs, events int }{
-		"bytes": {40, znode.LegacyTxnOps - 40}, // 4 MB each
-		"sets":  {200, znode.LegacyTxnOps - 200},
+		"bytes": {40, znode.BatchOps - 40}, // 4 MB each
+		"sets":  {200, znode.BatchOps - 200},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)

@@ -44,8 +44,8 @@ var requiredPerms = []struct {
 	{"load that creates", LoadOp(path("/p/new"), "x", Persistent, 0, false), map[string]acl.Perms{"/p": acl.Create}},
 	{"load that replaces", LoadOp(path("/p/c"), "x", Persistent, 0, true), map[string]acl.Perms{"/p/c": acl.Read | acl.Write}},
 	{"load that keeps the existing znode", LoadOp(path("/p/c"), "x", Persistent, 0, false), map[string]acl.Perms{"/p/c": acl.Read}},
-	{"load of an ACL", LoadACLOp(path("/p/c"), "", Persistent, 0, acl.List{}, true), map[string]acl.Perms{"/p/c": acl.Read | acl.Admin}},
-	{"load that keeps the existing ACL", LoadACLOp(path("/p/c"), "", Persistent, 0, acl.List{}, false), map[string]acl.Perms{"/p/c": acl.Read}},
+	{"load of an ACL", loadWithACL(path("/p/c"), "", Persistent, 0, acl.List{}, true), map[string]acl.Perms{"/p/c": acl.Read | acl.Admin}},
+	{"load that keeps the existing ACL", loadWithACL(path("/p/c"), "", Persistent, 0, acl.List{}, false), map[string]acl.Perms{"/p/c": acl.Read}},
 	{"raise", RaiseOp(path("/p/c"), 9), map[string]acl.Perms{"/p/c": acl.Create}},
 }
 
@@ -145,13 +145,13 @@ func TestLoadSetsACLs(t *testing.T) {
 		has      acl.List
 		aversion int64
 	}{
-		{"created", LoadACLOp(path("/a"), "x", Persistent, 0, other, false), LoadedNew, other, 0},
-		{"the same", LoadACLOp(path("/a"), "x", Persistent, 0, other, true), LoadedSame, other, 0},
+		{"created", loadWithACL(path("/a"), "x", Persistent, 0, other, false), LoadedNew, other, 0},
+		{"the same", loadWithACL(path("/a"), "x", Persistent, 0, other, true), LoadedSame, other, 0},
 		{"no ACL in the op", LoadOp(path("/a"), "x", Persistent, 0, true), LoadedSame, other, 0},
-		{"another", LoadACLOp(path("/a"), "x", Persistent, 0, acl.List{}, false), LoadedKept, other, 0},
-		{"another mode", LoadACLOp(path("/a"), "x", Container, 0, acl.List{}, true), LoadedKept, other, 0},
-		{"opened", LoadACLOp(path("/a"), "x", Persistent, 0, acl.List{}, true), LoadedOver, acl.List{}, 1},
-		{"data and ACL", LoadACLOp(path("/a"), "y", Persistent, 0, l, true), LoadedOver, l, 2},
+		{"another", loadWithACL(path("/a"), "x", Persistent, 0, acl.List{}, false), LoadedKept, other, 0},
+		{"another mode", loadWithACL(path("/a"), "x", Container, 0, acl.List{}, true), LoadedKept, other, 0},
+		{"opened", loadWithACL(path("/a"), "x", Persistent, 0, acl.List{}, true), LoadedOver, acl.List{}, 1},
+		{"data and ACL", loadWithACL(path("/a"), "y", Persistent, 0, l, true), LoadedOver, l, 2},
 	} {
 		res := r.do(tt.op)
 		n := r.tree.Get(path("/a"))
@@ -161,7 +161,7 @@ func TestLoadSetsACLs(t *testing.T) {
 	}
 	old := newRig(t)
 	old.SetRules(Version5Rules)
-	old.wantRejected(BadArguments, "/a", LoadACLOp(path("/a"), "", Persistent, 0, acl.List{}, false))
+	old.wantRejected(BadArguments, "/a", loadWithACL(path("/a"), "", Persistent, 0, acl.List{}, false))
 }
 
 // Implicitly created parents get the new znode's ACL, even if it denies the caller permission to create children.
@@ -331,4 +331,11 @@ func BenchmarkSetBelowACLs(b *testing.B) {
 			}
 		})
 	}
+}
+
+// loadWithACL is like LoadOp, but also imports the ACL.
+func loadWithACL(p Path, data string, m Mode, ttl int64, l acl.List, replace bool) Op {
+	op := LoadOp(p, data, m, ttl, replace)
+	op.ACL, op.WithACL = l, true
+	return op
 }

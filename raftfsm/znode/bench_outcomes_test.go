@@ -64,7 +64,7 @@ func BenchmarkDeleteTree(b *testing.B) {
 			ops = append(ops, create(fmt.Sprintf("/top/instance-%05d", i)))
 		}
 		for len(ops) > 0 {
-			n := min(LegacyTxnOps, len(ops))
+			n := min(BatchOps, len(ops))
 			r.do(ops[:n]...)
 			ops = ops[n:]
 		}

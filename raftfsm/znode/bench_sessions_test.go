@@ -57,7 +57,7 @@ func fill(b *testing.B, m *Machine, name string) {
 	txn := sessionTxn(name)
 	for i := range LegacySessionEphemerals {
 		txn.Ops = append(txn.Ops, createEphemeral(fmt.Sprintf("/service/%s-instance-%05d", name, i)))
-		if len(txn.Ops) == LegacyTxnOps || i == LegacySessionEphemerals-1 {
+		if len(txn.Ops) == BatchOps || i == LegacySessionEphemerals-1 {
 			mustApply(b, m, txn)
 			txn.Ops = txn.Ops[:0]
 		}

@@ -159,12 +159,12 @@ func TestSessionAtTheEphemeralLimitClosesInOneTransaction(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	txn := sessionTxn("ann")
-	for len(txn.Ops) < LegacyTxnOps {
+	for len(txn.Ops) < BatchOps {
 		txn.Ops = append(txn.Ops, createEphemeralSequential("/"))
 	}
 	created := 0
 	for created < LegacySessionEphemerals {
-		txn.Ops = txn.Ops[:min(LegacyTxnOps, LegacySessionEphemerals-created)]
+		txn.Ops = txn.Ops[:min(BatchOps, LegacySessionEphemerals-created)]
 		if res := r.Apply(txn); res.Code != OK {
 			t.Fatalf("after %d ephemerals, Apply() = %s, want ok", created, res.Code)
 		}

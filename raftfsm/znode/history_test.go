@@ -253,7 +253,7 @@ func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	var names []string
-	for i := range maxTold/(LegacyTxnOps-2) + 1 {
+	for i := range maxTold/(BatchOps-2) + 1 {
 		names = append(names, fmt.Sprint("session ", i))
 	}
 	r.open(names...)
@@ -269,10 +269,10 @@ func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	if rec := r.last(); rec == nil || len(rec.Told) != 10*len(names) {
 		t.Fatalf("a transaction within the limit has no record with all %d notifications (any record = %t)", 10*len(names), rec != nil)
 	}
-	txn := transaction(slices.Repeat([]Op{set("/a/b", "")}, LegacyTxnOps))
+	txn := transaction(slices.Repeat([]Op{set("/a/b", "")}, BatchOps))
 	txn.Ops[0] = remove("/a/b")
 	txn.Ops[1] = create("/a/b")
-	txn.Ops[LegacyTxnOps-1] = set("/a", "")
+	txn.Ops[BatchOps-1] = set("/a", "")
 	r.Apply(txn)
 	h := r.State().History
 	checkHistory(t, &h)

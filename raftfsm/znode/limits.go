@@ -60,7 +60,7 @@ const (
 	MaxLargeReadBytes = MaxReadBytes + MaxDataBytes
 	// MaxACLChangeBytes limits the data of the znodes whose ACL one transaction sets, because each change stores a
 	// previous version with all of the data. No transaction before LargeTxnRules can exceed it.
-	MaxACLChangeBytes = LegacyTxnOps * LegacyDataBytes
+	MaxACLChangeBytes = BatchOps * LegacyDataBytes
 	// MaxKeptReadBytes replaces MaxReadBytes for a transaction with an idempotency key, whose results are stored.
 	MaxKeptReadBytes = 64 << 10
 	// MaxCreated limits the count of children ever created that an import may set.
@@ -75,12 +75,10 @@ const (
 	OutcomeTime = 10 * 60 * 1000
 )
 
-// The limits before LargeTxnRules. A member that does not know those rules cannot decode a transaction that exceeds them.
+// The limits before LargeTxnRules. They still apply while an old log is replayed, and to an old snapshot.
 const (
 	LegacyPathBytes         = 4096
 	LegacyDataBytes         = 1 << 20
-	LegacyTxnOps            = 1024
-	LegacyTxnBytes          = 4 << 20
 	LegacySessionEphemerals = 10_000
 )
 
@@ -92,11 +90,10 @@ func (r Rules) SessionEphemerals() int {
 	return MaxSessionEphemerals
 }
 
-// MaxTxnOps and MaxTxnBytes are the size of a transaction that every member accepts, whatever its cluster version and
-// its configuration.
+// BatchOps and BatchBytes are the size of a transaction that every member accepts, whatever its configuration.
 const (
-	MaxTxnOps   = LegacyTxnOps
-	MaxTxnBytes = LegacyTxnBytes
+	BatchOps   = 1024
+	BatchBytes = 4 << 20
 )
 
 const (
@@ -124,7 +121,7 @@ type TxnLimits struct {
 // TxnLimitsFor returns the limits of a server that accepts up to dataBytes in a znode. They grow with that limit, but
 // never fall below their defaults.
 func TxnLimitsFor(dataBytes int) TxnLimits {
-	return TxnLimits{Work: max(dataBytes, DefaultDataBytes) / minOpBytes, Bytes: max(dataBytes+txnSlackBytes, LegacyTxnBytes)}
+	return TxnLimits{Work: max(dataBytes, DefaultDataBytes) / minOpBytes, Bytes: max(dataBytes+txnSlackBytes, BatchBytes)}
 }
 
 // TxnSize measures the ops of a transaction. The zero value stands for no ops.
@@ -161,9 +158,9 @@ func (s *TxnSize) Add(op *Op) {
 	s.largeOp = s.largeOp || path > LegacyPathBytes || len(op.Data) > LegacyDataBytes || op.ACL.ExceedsLegacyLimits()
 }
 
-// ExceedsLegacyLimits reports whether the transaction must not be proposed before LargeTxnRules because of its size.
+// ExceedsLegacyLimits reports whether the transaction is too large for the rules before LargeTxnRules.
 func (s *TxnSize) ExceedsLegacyLimits() bool {
-	return s.largeOp || s.Ops > LegacyTxnOps || s.Bytes > LegacyTxnBytes
+	return s.largeOp || s.Ops > BatchOps || s.Bytes > BatchBytes
 }
 
 // TxnSizeError reports the limit that a transaction exceeds.

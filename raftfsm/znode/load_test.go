@@ -129,7 +129,7 @@ func TestTreeDeleteIsBounded(t *testing.T) {
 		top := fmt.Sprint("/", i)
 		ops := []Op{create(top)}
 		for j := range most {
-			if ops = append(ops, create(fmt.Sprintf("%s/%d", top, j))); len(ops) == LegacyTxnOps || j == most-1 {
+			if ops = append(ops, create(fmt.Sprintf("%s/%d", top, j))); len(ops) == BatchOps || j == most-1 {
 				r.do(ops...)
 				ops = nil
 			}
@@ -197,7 +197,7 @@ func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	const count = MaxKeptReadBytes / (nameOverhead + 10)
 	ops := []Op{}
 	for range count {
-		if ops = append(ops, createSequential("/dir/")); len(ops) == LegacyTxnOps {
+		if ops = append(ops, createSequential("/dir/")); len(ops) == BatchOps {
 			r.do(ops...)
 			ops = nil
 		}
@@ -228,7 +228,7 @@ func TestTheLargestOutcomesCanBeDecoded(t *testing.T) {
 	zxid := Zxid(1 << 62)
 	r.zxid = zxid // A large zxid makes the varints long.
 	txn := transaction(nil)
-	for range LegacyTxnOps / 2 {
+	for range BatchOps / 2 {
 		txn.Ops = append(txn.Ops, createSequential("/n"), RaiseOp(Root, MaxCreated))
 	}
 	if res := r.applyOnce("numbers", txn); res.Code != OK {

@@ -99,9 +99,6 @@ func (p Path) Child(name string) Path {
 
 func (p Prefix) String() string { return p.s }
 
-// Parent returns the path under which the znode is created.
-func (p Prefix) Parent() Path { return Path(p).Parent() }
-
 // numberDigits is the minimum number of digits in a sequence number.
 const numberDigits = 10
 

@@ -124,8 +124,8 @@ func TestParsePrefix(t *testing.T) {
 			t.Errorf("prefix %.40q was refused: %v", tt.in, err)
 			continue
 		}
-		if p.String() != tt.in || p.Parent().String() != tt.parent || p.Numbered(0).String() != tt.first {
-			t.Errorf("ParsePrefix() = %.40q with parent %.40q and first name %.60q, want %.40q, %.40q and %.60q", p, p.Parent(), p.Numbered(0), tt.in, tt.parent, tt.first)
+		if p.String() != tt.in || p.Numbered(0).Parent().String() != tt.parent || p.Numbered(0).String() != tt.first {
+			t.Errorf("ParsePrefix() = %.40q with parent %.40q and first name %.60q, want %.40q, %.40q and %.60q", p, p.Numbered(0).Parent(), p.Numbered(0), tt.in, tt.parent, tt.first)
 		}
 		if _, err := ParsePath(p.Numbered(1<<64 - 1).String()); err != nil {
 			t.Errorf("prefix %.40q is invalid with the largest sequence number: %v", tt.in, err)

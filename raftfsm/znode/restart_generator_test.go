@@ -86,7 +86,7 @@ var opGenerators = map[Kind]opGenerator{
 	Exists:       {2, func(g *txnGenerator) Op { return ExistsOp(g.path()) }},
 	Load: {15, func(g *txnGenerator) Op {
 		mode := pick(g.rng, Persistent, Persistent, Container, PersistentWithTTL)
-		op := LoadACLOp(g.path(), g.data(), mode, g.ttl(mode), g.acl(), g.rng.IntN(3) > 0)
+		op := loadWithACL(g.path(), g.data(), mode, g.ttl(mode), g.acl(), g.rng.IntN(3) > 0)
 		if g.rng.IntN(4) > 0 {
 			op.Preserved = g.preserved()
 		}

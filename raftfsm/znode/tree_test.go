@@ -233,9 +233,9 @@ func BenchmarkPageInTheMiddle(b *testing.B) {
 	m := NewMachine()
 	m.Advance(1, 1)
 	mustApply(b, m, &Txn{Ops: []Op{create("/p")}})
-	for i := 0; i < children; i += LegacyTxnOps {
+	for i := 0; i < children; i += BatchOps {
 		txn := &Txn{}
-		for j := i; j < min(i+LegacyTxnOps, children); j++ {
+		for j := i; j < min(i+BatchOps, children); j++ {
 			txn.Ops = append(txn.Ops, create(fmt.Sprintf("/p/%09d", j)))
 		}
 		mustApply(b, m, txn)

@@ -68,7 +68,7 @@ func (m *pastModel) randomOp() Op {
 	case 7:
 		return RaiseOp(p, uint64(m.rng.IntN(50)))
 	case 8:
-		op := LoadACLOp(p, data, Persistent, 0, list, true)
+		op := loadWithACL(p, data, Persistent, 0, list, true)
 		op.Preserved = &Preserved{Version: m.rng.Int64N(3), Aversion: m.rng.Int64N(2), Ctime: pick(m.rng, 5, 2*m.now), Mtime: pick(m.rng, 7, 3*m.now)}
 		if m.subject.rules < ImportedTimeRules { // Avoid the case of TestImportedTimesDoNotBackdateACreation.
 			op.Data += fmt.Sprint(m.rng.Uint32())

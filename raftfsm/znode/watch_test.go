@@ -325,11 +325,11 @@ func TestTotalNumberOfWatchesIsBounded(t *testing.T) {
 func flood(t testing.TB, m *Machine) {
 	before := m.Zxid()
 	far := Path{"/flood/" + strings.Repeat("f", LegacyPathBytes-len("/flood/"))}
-	ops := make([]Op, 0, LegacyTxnOps)
-	for len(ops) < LegacyTxnOps {
+	ops := make([]Op, 0, BatchOps)
+	for len(ops) < BatchOps {
 		ops = append(ops, CreateOp(far, "", Persistent), DeleteOp(far))
 	}
-	for range MaxHistoryBytes/(LegacyTxnOps*LegacyPathBytes) + 2 {
+	for range MaxHistoryBytes/(BatchOps*LegacyPathBytes) + 2 {
 		if r := m.Apply(transaction(ops)); r.Code != OK {
 			t.Fatalf("a write of the flood = %s, want ok", r.Code)
 		}

@@ -19,8 +19,7 @@ type note string
 const (
 	notePrefix = "# holt: this "
 	// mixingNote means that the plan gives the key both a value and keys. Its author has seen the warning about that, so the
-	// patch may do the same. Any other patch takes it for a conflict. Older releases stop reading at any other note, so
-	// these come first.
+	// patch may do the same. Any other patch takes it for a conflict. These notes come first.
 	mixingNote note = notePrefix + "value may have keys: "
 	// stayingNote means that the plan keeps the key although the source lacks it. The base has it only as the way to removed keys.
 	stayingNote note = notePrefix + "key stays: "

@@ -138,8 +138,7 @@ type Table struct {
 	rejections      *Turnstile
 	pacedRejections atomic.Int64 // the number of requests that wait at rejections
 
-	log          *slog.Logger
-	unattributed Claim // for Acquire and Release
+	log *slog.Logger
 
 	mu        sync.Mutex // guards the fields below, and all clients, claims and tickets of the Table
 	pools     [numPools]pool
@@ -201,8 +200,6 @@ func New(cfg Config) (*Table, error) {
 	}
 	t.smallParses.limit = maxSmallParseBytes
 	t.largeParses.limit = MaxParseBytes
-	t.unattributed.table = t
-	t.unattributed.client.Store(&client{refs: 1})
 	return t, nil
 }
 
@@ -215,13 +212,6 @@ func MostStreams(maxStreams int) int {
 	c := withHeadroom(int64(cmp.Or(maxStreams, DefaultMaxStreams)), minRequestHeadroom)
 	return int(c.limit + c.headroom)
 }
-
-// Acquire takes one unit of a pool without charging it to a client, or returns a *FullError. Each successful call needs
-// one call of Release. Work that a client has requested should use a Claim instead.
-func (t *Table) Acquire(p Pool) error { return t.unattributed.Acquire(p, 1) }
-
-// Release returns a unit that Acquire has taken.
-func (t *Table) Release(p Pool) { t.unattributed.Release(p, 1) }
 
 // InUse returns the number of units that are taken.
 func (t *Table) InUse(p Pool) int64 { return t.Usage(p).InUse }

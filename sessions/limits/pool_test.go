@@ -88,10 +88,11 @@ func TestAnEmptyPoolAdmitsAnOversizedRequestAndRejectsTheClientsNextOne(t *testi
 // The Restores pool admits only one restore at a time. A second one is admitted after the first is released.
 func TestARestoreIsExclusive(t *testing.T) {
 	table := newTable(t, Config{})
-	if err := table.Acquire(Restores); err != nil || open(table, "b").TryAcquire(Restores, 1) {
+	first := open(table, "a")
+	if err := first.Acquire(Restores, 1); err != nil || open(table, "b").TryAcquire(Restores, 1) {
 		t.Errorf("the first Acquire() = %v and %d restores are admitted, want nil and 1", err, table.InUse(Restores))
 	}
-	table.Release(Restores)
+	first.Release(Restores, 1)
 	if !open(table, "b").TryAcquire(Restores, 1) {
 		t.Error("TryAcquire() after the first restore was released = false, want true")
 	}

@@ -13,7 +13,7 @@ type Proposer interface {
 	// ProposeAllUntil applies the transactions in order, with no other transaction between them, and returns their
 	// results once this member's state contains them. Each one succeeds or is rejected on its own, but either all of
 	// them enter the log or none does. They must be valid, and within command.MaxBatchTxns, command.MaxBatchOps and
-	// znode.MaxTxnBytes.
+	// znode.BatchBytes.
 	//
 	// The errors are those of package command. ErrUnknown means that the transactions may still be applied; every other
 	// error means that they were not and will not be. If ctx ends first, the error is ErrUnknown, or ErrNoLeader if they

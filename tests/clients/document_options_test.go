@@ -8,9 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -223,29 +220,6 @@ func TestEveryDocumentOptionWorksInEveryClientLibrary(t *testing.T) {
 			if got := cmp.Or(written.Code, read.Code, string(value)); got != c.want {
 				t.Errorf("%s: writing and reading the document returned %s, want %s; error message: %q", c.name, got, c.want, written.Message+read.Message)
 			}
-		}
-	})
-}
-
-// The client libraries omit document options that the caller has not set from the query, except that a write may send
-// lists=json. Members of an older release reject the options that they do not know.
-func TestDocumentCallsSendOnlyTheChosenOptions(t *testing.T) {
-	t.Parallel()
-	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("Holt-Zxid", "1")
-		fmt.Fprintf(w, `{"zxid":1,"warnings":[%q]}`, r.URL.Query().Encode())
-	}))
-	t.Cleanup(echo.Close)
-	forEachLanguage(t, func(t *testing.T, language string) {
-		call := startDocumentClient(t, language, echo.URL)
-		read := call(documentCall{Method: "read", Path: "/a", Values: "text", Linearizable: true})
-		if want := []any{"consistency=linearizable&values=text"}; !reflect.DeepEqual(read.Value["warnings"], want) {
-			t.Errorf("the read returned %+v, want the query %s", read, want)
-		}
-		written := call(documentCall{Method: "write", Path: "/a", Body: "a: 1"})
-		if len(written.Warnings) != 1 || strings.TrimPrefix(written.Warnings[0], "lists=json") != "" {
-			t.Errorf("the write returned %+v, want an empty query or only lists=json", written)
 		}
 	})
 }

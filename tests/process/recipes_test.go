@@ -3,7 +3,6 @@ package process
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -396,25 +395,13 @@ func TestWatchScriptResumesWithoutAGap(t *testing.T) {
 }
 
 // docs/instances.sh prints each new address of a service, and never returns to an earlier one, while a follower is
-// isolated, the leader is killed, and a proxy imitates an older release. It prints an empty list after the service is
-// deleted.
-func TestInstancesScriptSurvivesLagFailoverAndOlderMembers(t *testing.T) {
+// isolated and the leader is killed. It prints an empty list after the service is deleted.
+func TestInstancesScriptSurvivesLagAndFailover(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	s := newRecipeShell(t)
 	c := bin.NewSplit(t, 3, nil).Start()
-	var isOld atomic.Bool // whether the members imitate an older release, which has no ETag for a listing with data
-	url := startBalancer(t, c.Members, shortenWait, func(r *http.Response) error {
-		if isOld.Load() {
-			r.Header.Del("ETag")
-			if r.Request.Header.Get("If-None-Match") != "" {
-				r.StatusCode = http.StatusBadRequest
-				r.Body = io.NopCloser(strings.NewReader(`{"code":"bad_arguments","detail":"wait cannot be combined with include"}`))
-				r.Header.Del("Content-Length")
-			}
-		}
-		return nil
-	})
+	url := startBalancer(t, c.Members, shortenWait, nil)
 	s.start(url, `"$1/docs/instances.sh" /services/print >>addresses`, bin.Root)
 	address := 0
 	change := func(m *harness.Member) {
@@ -436,11 +423,6 @@ func TestInstancesScriptSurvivesLagFailoverAndOlderMembers(t *testing.T) {
 	leader.Kill()
 	change(survivor)
 	awaitAddress()
-	for _, old := range []bool{true, false} {
-		isOld.Store(old)
-		change(survivor)
-		awaitAddress()
-	}
 	lists := slices.DeleteFunc(strings.Fields(s.read("addresses")), func(list string) bool { return list == "[]" })
 	if !slices.IsSorted(lists) {
 		t.Errorf("instances.sh printed the lists %q, want no older list after a newer one", lists)

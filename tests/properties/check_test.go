@@ -217,7 +217,7 @@ func TestNewTruthRejectsInconsistentRecords(t *testing.T) {
 func TestAWitnessThatMissedTrimmedTransactionsReturnsAnError(t *testing.T) {
 	m := znode.NewMachine()
 	data := strings.Repeat("x", 4000)
-	ops := make([]znode.Op, znode.LegacyTxnOps)
+	ops := make([]znode.Op, znode.BatchOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(znode.MustPath("/"+data), "")
 	}

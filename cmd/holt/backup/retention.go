@@ -78,14 +78,10 @@ func (s *Scheduler) prune(ctx context.Context, written Info) error {
 	if err != nil {
 		return err
 	}
-	// Without a lineage, a name does not show whose backup it is, so only those that this process wrote are deleted.
-	if written.Lineage == 0 {
-		s.withoutLineage = append(s.withoutLineage, written.Name)
-	}
 	older := slices.DeleteFunc(slices.Clone(backups), func(b Info) bool {
 		// A backup from the future waits for its time, because this member's clock may be the wrong one.
 		fromTheFuture := b.Bytes > 0 && !s.isPlausible(b, written.Time)
-		return fromTheFuture || b.Name == written.Name || (b.Lineage == 0 && !slices.Contains(s.withoutLineage, b.Name))
+		return fromTheFuture || b.Name == written.Name
 	})
 	s.obsolete = slices.Clone(s.failed)
 	for _, b := range older[:max(len(older)+1-max(s.cfg.Keep, 1), 0)] {
@@ -111,9 +107,7 @@ func (s *Scheduler) deleteObsolete(ctx context.Context) {
 		if err := s.cfg.Store.Delete(limited, name); err != nil {
 			remaining = append(remaining, name)
 			failure = cmp.Or(failure, err)
-			continue
 		}
-		s.withoutLineage = slices.DeleteFunc(s.withoutLineage, func(other string) bool { return other == name })
 	}
 	s.obsolete = remaining
 	if len(remaining) > 1 {

@@ -296,7 +296,7 @@ func TestAMemberWithoutItsFilesIsAdvisedToSaveItsState(t *testing.T) {
 	e.Status.Leader = ""
 	m := &e.Members[0]
 	m.Report.Ready = false
-	m.Report.Health = &command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
+	m.Report.Health = command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
 	m.Facts.Failures = []background.Failure{{Task: background.Task{Name: raftfsm.DataFilesTask, Problem: "a file is gone", Action: "save a backup"}}}
 	findings := fmt.Sprint(publish(examine(e), true))
 	if !strings.Contains(findings, "data directory has been moved") || strings.Contains(findings, "hears from no leader") || strings.Contains(findings, "repair the disk") {
@@ -388,7 +388,7 @@ func TestAnonymousWriteAccessIsAnInfoFindingUntilAPolicyForbidsIt(t *testing.T) 
 func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 	for cause, want := range map[command.HealthCause]string{command.CauseOtherCluster: "another cluster", command.CauseLineageMismatch: "different clusters"} {
 		e := healthy(znode.NewMachine())
-		e.Members[0].Report.Health = &command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
+		e.Members[0].Report.Health = command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
 		e.Members[1].Report = nil
 		e.Members[2].Report = nil
 		if got := describe(e, true); !strings.Contains(got, want) || strings.Contains(got, "\n") {
@@ -402,7 +402,7 @@ func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 func TestAStuckLeaderIsBlamedInsteadOfTheNetwork(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	for i, cause := range []command.HealthCause{command.CauseLeaderStuck, command.CauseNoQuorum, command.CauseNoQuorum} {
-		e.Members[i].Report.Health = &command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
+		e.Members[i].Report.Health = command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
 	}
 	got := describe(e, true)
 	if !strings.HasPrefix(got, "critical member_sick: m1 ") || !strings.Contains(got, "leader_stuck") || strings.Contains(got, "no_quorum") {

@@ -96,7 +96,7 @@ type Examination struct {
 type Member struct {
 	raftfsm.MemberStatus
 	Report *raftfsm.Report // nil if the member did not respond
-	Facts  *Facts          // nil if it did not respond or runs an older release
+	Facts  *Facts          // nil if it did not respond
 	Err    error           // why Facts is nil
 	// ClockOffset is how far its clock is ahead of the examining member's, give or take ClockError. Both need Facts.
 	ClockOffset, ClockError time.Duration

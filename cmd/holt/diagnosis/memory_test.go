@@ -90,7 +90,7 @@ func TestConsecutiveBackupsShareATimelineEventWhosePathsArePrivate(t *testing.T)
 // and still has the older event for the member's start.
 func TestTheTimelineKeepsOnlyTheNewestElectionsAndDropsNoOtherEventForThem(t *testing.T) {
 	m := NewMemory("a", time.Now)
-	m.Started("v1")
+	m.RecordStart(Start{Time: time.Now(), Version: "v1"})
 	for term := range uint64(1000) {
 		m.Elected("a", term+1)
 	}

@@ -123,9 +123,6 @@ type Start struct {
 	AfterCrash bool `json:"after_crash"`
 }
 
-// Started records that this member has just started.
-func (m *Memory) Started(version string) { m.RecordStart(Start{Time: m.now(), Version: version}) }
-
 // RecordStart records a start of this member, which may be that of an earlier process.
 func (m *Memory) RecordStart(s Start) {
 	text := fmt.Sprintf("%s started, with holt %s", m.self, s.Version)

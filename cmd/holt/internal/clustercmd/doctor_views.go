@@ -62,16 +62,14 @@ func (v *view) rank() int {
 	switch {
 	case errors.Is(v.err, client.Unreachable):
 		return 0
-	case errors.Is(v.err, client.NoRoute):
-		return 1
 	case v.err != nil:
-		return 2
+		return 1
 	case v.find("quorum", v.cluster.Name) >= 0:
-		return 3
+		return 2
 	case v.find("quorum", "") >= 0:
-		return 4
+		return 3
 	}
-	return 5 + len(v.cluster.Members)
+	return 4 + len(v.cluster.Members)
 }
 
 // bestView returns the first view of the highest rank.
@@ -143,8 +141,8 @@ func (v *view) merge(views []*view) {
 
 var recoveryClause = regexp.MustCompile(`;?[^;]*holt recover[^;]*`)
 
-// withdrawRecovery removes every suggestion of a recovery. It goes by the text, so that it covers all checks, the errors that
-// they quote, and members of older releases.
+// withdrawRecovery removes every suggestion of a recovery. It goes by the text, so that it covers all checks and the errors
+// that they quote.
 func (v *view) withdrawRecovery(leader string) {
 	for i := range v.findings {
 		f := &v.findings[i]
@@ -295,7 +293,7 @@ func (v *view) addFailedEndpoint(failed *view, views []*view) {
 		v.findings[unreachable].Action = runningAdvice(name, failed.url)
 	}
 	isFormerMember := name == "" && !v.mayServeAMember(views)
-	if failed.discovered || errors.Is(failed.err, client.NoRoute) || silent && (isFormerMember || unreachable >= 0) {
+	if failed.discovered || silent && (isFormerMember || unreachable >= 0) {
 		severity = wire.Info
 	}
 	v.add("endpoints", severity, name, fmt.Sprintf("%s gave no diagnosis: %s", failed.url, cause),

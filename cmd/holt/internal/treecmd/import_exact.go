@@ -142,7 +142,7 @@ func checkAccess(ctx context.Context, c *client.Client, imported *znode.Tree, re
 	accounts, accountsErr := c.Users(ctx)
 	if len(members) > 0 {
 		report.CheckMembers(members, accounts)
-	} else if limits, err := c.Limits(ctx); err == nil { // An older release reveals only these.
+	} else if limits, err := c.Limits(ctx); err == nil { // Only a superuser may see the ports.
 		report.CheckPort(limits)
 	}
 	policies, policiesErr := c.Policies(ctx, "/", client.Linearizable)

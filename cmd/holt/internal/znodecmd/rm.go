@@ -84,7 +84,7 @@ const (
 )
 
 // pruneLimits keeps a transaction with long paths within the size of a request that every member accepts.
-var pruneLimits = wire.Limits{TxnOps: pruneOps, TxnBodyBytes: znode.MaxTxnBytes}
+var pruneLimits = wire.Limits{TxnOps: pruneOps, TxnBodyBytes: znode.BatchBytes}
 
 // pruned is the output of rm --batch --json.
 type pruned struct {

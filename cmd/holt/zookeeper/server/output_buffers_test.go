@@ -20,7 +20,7 @@ func TestLongListsOfChildrenArriveIntactBetweenOtherResponses(t *testing.T) {
 			names = append(names, fmt.Sprintf("%0110d", i))
 			ops = append(ops, znode.CreateOp(znode.MustPath("/dir/"+names[i]), "", znode.Persistent))
 		}
-		for batch := range slices.Chunk(ops, znode.LegacyTxnOps) {
+		for batch := range slices.Chunk(ops, znode.BatchOps) {
 			cluster.write(batch...)
 		}
 		cluster.latest(0)
