@@ -50,7 +50,7 @@ linters:
           allow: [$gostd]
         background:
           list-mode: strict
-          files: ["**/raftfsm/background/*.go", "**/raftfsm/filename/*.go", "!$test"]
+          files: ["**/raftfsm/background/*.go", "**/raftfsm/dirsync/*.go", "**/raftfsm/filename/*.go", "!$test"]
           allow: [$gostd]
         command:
           list-mode: strict
@@ -63,7 +63,7 @@ linters:
         guard:
           list-mode: strict
           files: ["**/raftfsm/guard/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
+          allow: [$gostd, holt/raftfsm/dirsync, holt/raftfsm/filename, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
         journal:
           list-mode: strict
           files: ["**/raftfsm/journal/*.go", "!$test"]
@@ -89,6 +89,7 @@ linters:
           files: ["**/raftfsm/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/dirsync
             - holt/raftfsm/filename
             - holt/raftfsm/background
             - holt/raftfsm/acl
@@ -202,7 +203,7 @@ linters:
         zookeeper:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
+          allow: [$gostd, holt/raftfsm/dirsync, holt/raftfsm/filename, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
             github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
         jute:
           list-mode: strict
@@ -215,7 +216,7 @@ linters:
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/httpapi/units, golang.org/x/sys/unix]
+          allow: [$gostd, holt/raftfsm/dirsync, holt/raftfsm/filename, holt/raftfsm/textfile, holt/httpapi/units, golang.org/x/sys/unix]
         complete:
           list-mode: strict
           files: ["**/cmd/holt/complete/*.go"]

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/command"
+	"holt/raftfsm/dirsync"
 	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
@@ -203,14 +204,14 @@ func (r *readdressing) write() error {
 			return err
 		}
 		m.fields[configurationField] = b
-		if err := errors.Join(guard.WriteJSON(path, m.fields), syncDir(filename.Dir(path))); err != nil {
+		if err := errors.Join(guard.WriteJSON(path, m.fields), dirsync.Sync(filename.Dir(path))); err != nil {
 			return err
 		}
 	}
 	if err := r.writeLists(); err != nil {
 		return err
 	}
-	return syncDir(r.dir)
+	return dirsync.Sync(r.dir)
 }
 
 func (r *readdressing) writeLists() error {
@@ -244,13 +245,4 @@ func (r *readdressing) writeLists() error {
 		r.join.Members = list
 	}
 	return guard.WriteJSON(filename.Join(r.dir, JoinFile), r.join)
-}
-
-// syncDir makes the entries of a directory durable.
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

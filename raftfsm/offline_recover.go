@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/acl"
+	"holt/raftfsm/dirsync"
 	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
@@ -339,11 +340,7 @@ func (r *Recovery) writeList() error {
 	if err := os.Remove(filename.Join(r.cfg.Dir, JoinFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	dir, err := os.Open(r.cfg.Dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return dirsync.Sync(r.cfg.Dir)
 }
 
 // snapshotName is the parsed name of a snapshot directory.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	"holt/raftfsm/dirsync"
 	"holt/raftfsm/filename"
 )
 
@@ -26,14 +27,10 @@ type osFiles struct{}
 func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osFiles) SyncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
+	if err := dirsync.Sync(dir); err != nil {
 		return fmt.Errorf("sync directory: %w", err)
 	}
-	if err := f.Sync(); err != nil {
-		return errors.Join(fmt.Errorf("sync directory: %w", err), f.Close())
-	}
-	return f.Close()
+	return nil
 }
 
 // makeDurable syncs the data directory and the snapshot directories. A process that was killed may have left directory

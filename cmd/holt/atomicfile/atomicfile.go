@@ -10,9 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
-	"syscall"
 
+	"holt/raftfsm/dirsync"
 	"holt/raftfsm/filename"
 )
 
@@ -77,20 +76,7 @@ func WriteCheckedAs(name, extension string, write func(io.Writer) error, check f
 	if err := os.Rename(f.Name(), name); err != nil {
 		return err
 	}
-	return syncDir(filename.Dir(name))
-}
-
-// syncDir makes a rename durable. It does nothing where that is impossible: in a directory that may be written but not read, on
-// Windows, and on some network file systems.
-func syncDir(name string) error {
-	dir, err := os.Open(name)
-	if err == nil {
-		err = errors.Join(dir.Sync(), dir.Close())
-	}
-	if runtime.GOOS == "windows" || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		return nil
-	}
-	return err
+	return dirsync.SyncIfPossible(filename.Dir(name))
 }
 
 // maxLinks is the longest chain of symbolic links that is followed.

@@ -10,10 +10,10 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"holt/cmd/holt/atomicfile"
 	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/dirsync"
 	"holt/raftfsm/filename"
 	"holt/raftfsm/znode"
 )
@@ -66,7 +66,7 @@ func (e *Export) Write(ctx context.Context, dir string, progress io.Writer) erro
 			return err
 		}
 	}
-	if err := syncDirectory(temporary); err != nil {
+	if err := dirsync.Sync(temporary); err != nil {
 		return err
 	}
 	inner := filename.Join(dir, versionDir)
@@ -76,19 +76,7 @@ func (e *Export) Write(ctx context.Context, dir string, progress io.Writer) erro
 	if err := os.Rename(temporary, inner); err != nil {
 		return err
 	}
-	return syncDirectory(dir)
-}
-
-// syncDirectory makes the entries of a directory durable. Windows has no such operation.
-func syncDirectory(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return dirsync.Sync(dir)
 }
 
 // writeSnapshot writes a snapshot without sessions.
