@@ -50,7 +50,7 @@ linters:
           allow: [$gostd]
         background:
           list-mode: strict
-          files: ["**/raftfsm/background/*.go", "**/raftfsm/dirsync/*.go", "**/raftfsm/filename/*.go", "!$test"]
+          files: ["**/raftfsm/background/*.go", "**/raftfsm/dirsync/*.go", "**/raftfsm/filename/*.go", "**/raftfsm/logthrottle/*.go", "!$test"]
           allow: [$gostd]
         command:
           list-mode: strict
@@ -71,7 +71,7 @@ linters:
         peer:
           list-mode: strict
           files: ["**/raftfsm/peer/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/certs, holt/raftfsm/socket, github.com/hashicorp/raft$, golang.org/x/sys/unix]
+          allow: [$gostd, holt/raftfsm/logthrottle, holt/raftfsm/background, holt/raftfsm/certs, holt/raftfsm/socket, github.com/hashicorp/raft$, golang.org/x/sys/unix]
         socket:
           list-mode: strict
           files: ["**/raftfsm/socket/*.go", "!$test"]
@@ -89,6 +89,7 @@ linters:
           files: ["**/raftfsm/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/logthrottle
             - holt/raftfsm/dirsync
             - holt/raftfsm/filename
             - holt/raftfsm/background
@@ -174,6 +175,7 @@ linters:
           files: ["**/httpapi/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/logthrottle
             - holt/raftfsm/background
             - holt/httpapi/codec
             - holt/httpapi/internal/locks
@@ -212,7 +214,7 @@ linters:
         zookeeper-server:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/server/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/socket, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
+          allow: [$gostd, holt/raftfsm/logthrottle, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/socket, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]

@@ -13,6 +13,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/certs"
+	"holt/raftfsm/logthrottle"
 	"holt/sessions/limits"
 )
 
@@ -41,6 +42,7 @@ type TLS struct {
 func SecureListener(l net.Listener, t TLS) net.Listener {
 	s := &secureListener{Listener: l, tls: t, slots: make(chan struct{}, MaxHandshakes), ready: make(chan accepted)}
 	s.turnstile = limits.NewTurnstile()
+	s.warnings.Interval = refuseEvery
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.wg.Go(s.run)
 	return s
@@ -55,11 +57,8 @@ type secureListener struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	turnstile *limits.Turnstile // precedes each handshake
-
-	mu      sync.Mutex   // guards the fields below
-	refused [2]int       // failures since the last warning: about certificates, and all others
-	logged  [2]time.Time // the time of the last warning of each kind
+	turnstile *limits.Turnstile          // precedes each handshake
+	warnings  logthrottle.Throttle[bool] // keyed by whether the failure concerns a certificate
 }
 
 type accepted struct {
@@ -173,17 +172,7 @@ func (l *secureListener) handlePlaintext(c *peekedConn) net.Conn {
 // logRejected logs a rejected connection. It warns at most once per refuseEvery for each kind of reason.
 func (l *secureListener) logRejected(c net.Conn, err error) {
 	err = certs.Explain(err)
-	kind := 1
-	if certs.Explained(err) {
-		kind = 0
-	}
-	l.mu.Lock()
-	l.refused[kind]++
-	times, now, level := l.refused[kind], time.Now(), slog.LevelDebug
-	if now.Sub(l.logged[kind]) >= refuseEvery {
-		l.refused[kind], l.logged[kind], level = 0, now, slog.LevelWarn
-	}
-	l.mu.Unlock()
+	level, times := l.warnings.Record(certs.Explained(err))
 	l.tls.Logger.Log(l.ctx, level, "client refused", "remote", c.RemoteAddr().String(), "error", err, "times", times)
 }
 

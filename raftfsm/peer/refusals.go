@@ -3,9 +3,7 @@ package peer
 import (
 	"crypto/tls"
 	"errors"
-	"log/slog"
 	"net"
-	"sync"
 	"time"
 )
 
@@ -51,36 +49,12 @@ func causeOf(err error) Cause {
 	return CauseOther
 }
 
-// refusals counts refused connections by cause.
-type refusals struct {
-	mu       sync.Mutex // guards the fields below
-	count    [Causes]uint64
-	logged   [Causes]uint64    // the count at the time of the last warning
-	loggedAt [Causes]time.Time // the time of the last warning
-}
-
-// record counts a refusal. It returns the number of refusals to report in a warning now, or 0 if the last warning is too
-// recent.
-func (r *refusals) record(c Cause, now time.Time) uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.count[c]++
-	if now.Sub(r.loggedAt[c]) < refusalLogInterval {
-		return 0
-	}
-	unlogged := r.count[c] - r.logged[c]
-	r.logged[c], r.loggedAt[c] = r.count[c], now
-	return unlogged
-}
-
-// logRefusal logs a refused connection, with the number of refusals for the same cause since the last warning.
+// logRefusal counts and logs a refused connection, with the number of refusals for the same cause since the last warning.
 func (m *Mux) logRefusal(err error, c net.Conn) {
-	level, cause := slog.LevelWarn, causeOf(err)
-	n := m.refused.record(cause, time.Now())
-	if n == 0 {
-		level = slog.LevelDebug
-	}
-	m.log.Log(m.ctx, level, "connection refused", "remote", c.RemoteAddr().String(), "cause", cause.String(), "error", err, "times", max(n, 1))
+	cause := causeOf(err)
+	m.refused[cause].Add(1)
+	level, times := m.warnings.Record(cause)
+	m.log.Log(m.ctx, level, "connection refused", "remote", c.RemoteAddr().String(), "cause", cause.String(), "error", err, "times", times)
 }
 
 // Counts holds statistics about incoming connections, from members and from other clients.
@@ -91,7 +65,9 @@ type Counts struct {
 
 // Counts returns the statistics of incoming connections. It never waits for a connection.
 func (m *Mux) Counts() Counts {
-	m.refused.mu.Lock()
-	defer m.refused.mu.Unlock()
-	return Counts{Plain: int(m.plain.Load()), Refused: m.refused.count}
+	counts := Counts{Plain: int(m.plain.Load())}
+	for cause := range m.refused {
+		counts.Refused[cause] = m.refused[cause].Load()
+	}
+	return counts
 }

@@ -15,9 +15,9 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"holt/raftfsm/logthrottle"
 	"holt/raftfsm/socket"
 )
 
@@ -38,6 +38,7 @@ const (
 // Listen wraps a listener. Each header is read on its own goroutine, so a slow proxy delays no other connection.
 func Listen(inner net.Listener, trusted []netip.Prefix, log *slog.Logger) net.Listener {
 	l := &listener{Listener: inner, trusted: trusted, log: log, ready: make(chan accepted)}
+	l.warnings.Interval = warnInterval
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.goroutines.Go(l.acceptAll)
 	return l
@@ -51,7 +52,7 @@ type listener struct {
 	ctx        context.Context // done once the listener is closed
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	warned     atomic.Int64 // when the last warning was logged, in Unix nanoseconds
+	warnings   logthrottle.Throttle[string] // keyed by message
 
 	mu      sync.Mutex    // guards pending
 	pending []pendingConn // oldest first
@@ -171,10 +172,9 @@ func (l *listener) serveProxy(raw net.Conn) {
 }
 
 func (l *listener) warn(proxy net.Addr, err error) {
-	now, last := time.Now().UnixNano(), l.warned.Load()
-	if now-last >= int64(warnInterval) && l.warned.CompareAndSwap(last, now) {
-		l.log.Warn("closed a connection with an invalid PROXY protocol header", "proxy", proxy.String(), "error", err)
-	}
+	const message = "closed a connection with an invalid PROXY protocol header"
+	level, times := l.warnings.Record(message)
+	l.log.Log(context.Background(), level, message, "proxy", proxy.String(), "error", err, "times", times)
 }
 
 // Conn is a connection from a trusted address, after its header.
