@@ -50,7 +50,7 @@ linters:
           allow: [$gostd]
         background:
           list-mode: strict
-          files: ["**/raftfsm/background/*.go", "**/raftfsm/dirsync/*.go", "**/raftfsm/filename/*.go", "**/raftfsm/logthrottle/*.go", "!$test"]
+          files: ["**/raftfsm/acceptahead/*.go", "**/raftfsm/background/*.go", "**/raftfsm/dirsync/*.go", "**/raftfsm/filename/*.go", "**/raftfsm/logthrottle/*.go", "!$test"]
           allow: [$gostd]
         command:
           list-mode: strict
@@ -175,6 +175,7 @@ linters:
           files: ["**/httpapi/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/acceptahead
             - holt/raftfsm/logthrottle
             - holt/raftfsm/background
             - holt/httpapi/codec

@@ -8,10 +8,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/raftfsm/acceptahead"
 	"holt/raftfsm/certs"
 	"holt/raftfsm/logthrottle"
 	"holt/sessions/limits"
@@ -20,7 +20,7 @@ import (
 const (
 	// HandshakeTimeout bounds a TLS handshake.
 	HandshakeTimeout = 5 * time.Second
-	// MaxHandshakes bounds the concurrent handshakes. Further connections wait.
+	// MaxHandshakes bounds the connections that are in their handshake or wait for Accept. Further connections wait.
 	MaxHandshakes = 4096
 	// refuseEvery is the minimum interval between warnings about failed handshakes.
 	refuseEvery = time.Second
@@ -40,88 +40,20 @@ type TLS struct {
 // SecureListener is like Listener, for TLS. It completes the handshake before it returns a connection, so that it can
 // respond to plaintext clients and log the cause of a failed handshake.
 func SecureListener(l net.Listener, t TLS) net.Listener {
-	s := &secureListener{Listener: l, tls: t, slots: make(chan struct{}, MaxHandshakes), ready: make(chan accepted)}
-	s.turnstile = limits.NewTurnstile()
-	s.warnings.Interval = refuseEvery
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.wg.Go(s.run)
-	return s
+	h := &handshaker{tls: t, turnstile: limits.NewTurnstile(), warnings: logthrottle.Throttle[bool]{Interval: refuseEvery}}
+	return acceptahead.Listen(l, acceptahead.Config{Limit: MaxHandshakes, Prepare: h.handshake})
 }
 
-type secureListener struct {
-	net.Listener
-	tls    TLS
-	slots  chan struct{} // holds a token for each handshake in progress
-	ready  chan accepted
-	ctx    context.Context // cancelled by Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-
+// handshaker prepares the connections of a SecureListener.
+type handshaker struct {
+	tls       TLS
 	turnstile *limits.Turnstile          // precedes each handshake
 	warnings  logthrottle.Throttle[bool] // keyed by whether the failure concerns a certificate
 }
 
-type accepted struct {
-	conn net.Conn
-	err  error
-}
-
-func (l *secureListener) Accept() (net.Conn, error) {
-	select {
-	case a := <-l.ready:
-		return a.conn, a.err
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-// Close also aborts the handshakes in progress.
-func (l *secureListener) Close() error {
-	l.cancel()
-	err := l.Listener.Close()
-	l.wg.Wait()
-	return err
-}
-
-// run accepts connections and performs their handshakes concurrently.
-func (l *secureListener) run() {
-	for {
-		select {
-		case l.slots <- struct{}{}:
-		case <-l.ctx.Done():
-			return
-		}
-		c, err := l.Listener.Accept()
-		if err != nil {
-			<-l.slots
-			if !l.deliver(accepted{err: err}) || errors.Is(err, net.ErrClosed) {
-				return
-			}
-			continue
-		}
-		l.wg.Go(func() {
-			c := l.handshake(c)
-			<-l.slots
-			if c != nil && !l.deliver(accepted{conn: c}) {
-				c.Close()
-			}
-		})
-	}
-}
-
-// deliver passes a result to Accept. It returns false if the listener is closed.
-func (l *secureListener) deliver(a accepted) bool {
-	select {
-	case l.ready <- a:
-		return true
-	case <-l.ctx.Done():
-		return false
-	}
-}
-
 // handshake performs the handshake. On failure, it closes the connection and returns nil.
-func (l *secureListener) handshake(c net.Conn) net.Conn {
-	defer context.AfterFunc(l.ctx, func() { c.SetDeadline(time.Now()) })()
+func (h *handshaker) handshake(ctx context.Context, c net.Conn) net.Conn {
+	defer context.AfterFunc(ctx, func() { c.SetDeadline(time.Now()) })()
 	c.SetDeadline(time.Now().Add(HandshakeTimeout))
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(c, first); err != nil {
@@ -130,17 +62,17 @@ func (l *secureListener) handshake(c net.Conn) net.Conn {
 	}
 	b := &peekedConn{Conn: c, ahead: first}
 	if first[0] != tlsRecord {
-		return l.handlePlaintext(b)
+		return h.handlePlaintext(b)
 	}
-	if l.turnstile.Pass(l.ctx) != nil {
+	if h.turnstile.Pass(ctx) != nil {
 		c.Close()
 		return nil
 	}
 	c.SetDeadline(time.Now().Add(HandshakeTimeout)) // The wait was not the client's fault.
 	below := &deferringConn{Conn: b}
-	t := tls.Server(below, l.tls.Config())
-	if err := t.HandshakeContext(l.ctx); err != nil {
-		l.logRejected(c, err)
+	t := tls.Server(below, h.tls.Config())
+	if err := t.HandshakeContext(ctx); err != nil {
+		h.logRejected(c, err)
 		c.Close()
 		return nil
 	}
@@ -154,12 +86,12 @@ func (l *secureListener) handshake(c net.Conn) net.Conn {
 var errPlain = errors.New("the client connected without TLS, and HOLT_TLS_OPTIONAL is not set")
 
 // handlePlaintext accepts a plaintext client if TLS is optional, and otherwise tells it to use HTTPS.
-func (l *secureListener) handlePlaintext(c *peekedConn) net.Conn {
-	if l.tls.Optional {
+func (h *handshaker) handlePlaintext(c *peekedConn) net.Conn {
+	if h.tls.Optional {
 		c.SetDeadline(time.Time{})
 		return &http1Conn{Conn: c}
 	}
-	l.logRejected(c, errPlain)
+	h.logRejected(c, errPlain)
 	// With 421, a client that knows both URLs of this member moves on to the other one during a migration (RFC 9110,
 	// 15.5.20).
 	p := newProblem(wire.WrongHost, "this server requires HTTPS: use https:// instead of http://")
@@ -170,10 +102,10 @@ func (l *secureListener) handlePlaintext(c *peekedConn) net.Conn {
 }
 
 // logRejected logs a rejected connection. It warns at most once per refuseEvery for each kind of reason.
-func (l *secureListener) logRejected(c net.Conn, err error) {
+func (h *handshaker) logRejected(c net.Conn, err error) {
 	err = certs.Explain(err)
-	level, times := l.warnings.Record(certs.Explained(err))
-	l.tls.Logger.Log(l.ctx, level, "client refused", "remote", c.RemoteAddr().String(), "error", err, "times", times)
+	level, times := h.warnings.Record(certs.Explained(err))
+	h.tls.Logger.Log(context.Background(), level, "client refused", "remote", c.RemoteAddr().String(), "error", err, "times", times)
 }
 
 // secureConn is a TLS connection that carries HTTP/1.

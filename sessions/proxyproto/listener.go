@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"holt/raftfsm/acceptahead"
 	"holt/raftfsm/logthrottle"
 	"holt/raftfsm/socket"
 )
@@ -37,22 +38,16 @@ const (
 
 // Listen wraps a listener. Each header is read on its own goroutine, so a slow proxy delays no other connection.
 func Listen(inner net.Listener, trusted []netip.Prefix, log *slog.Logger) net.Listener {
-	l := &listener{Listener: inner, trusted: trusted, log: log, ready: make(chan accepted)}
-	l.warnings.Interval = warnInterval
-	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.goroutines.Go(l.acceptAll)
-	return l
+	p := &proxies{trusted: trusted, log: log, warnings: logthrottle.Throttle[string]{Interval: warnInterval}}
+	// The limit exceeds MaxPending, so that a new connection can still arrive and close the oldest pending one.
+	return acceptahead.Listen(inner, acceptahead.Config{Limit: 2 * MaxPending, NeedsPreparation: p.admit, Prepare: p.prepare})
 }
 
-type listener struct {
-	net.Listener
-	trusted    []netip.Prefix
-	log        *slog.Logger
-	ready      chan accepted
-	ctx        context.Context // done once the listener is closed
-	cancel     context.CancelFunc
-	goroutines sync.WaitGroup
-	warnings   logthrottle.Throttle[string] // keyed by message
+// proxies prepares the connections that come from trusted addresses.
+type proxies struct {
+	trusted  []netip.Prefix
+	log      *slog.Logger
+	warnings logthrottle.Throttle[string] // keyed by message
 
 	mu      sync.Mutex    // guards pending
 	pending []pendingConn // oldest first
@@ -64,75 +59,33 @@ type pendingConn struct {
 	since time.Time
 }
 
-// accepted holds the results of one call of Accept.
-type accepted struct {
-	conn net.Conn
-	err  error
-}
-
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case a := <-l.ready:
-		return a.conn, a.err
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
+// admit reports whether a connection may have a header, and if so records it as pending.
+func (p *proxies) admit(raw net.Conn) bool {
+	if !p.trusts(raw.RemoteAddr()) {
+		return false
 	}
+	p.addPending(raw)
+	return true
 }
 
-// Close also closes the connections that Accept has not returned yet.
-func (l *listener) Close() error {
-	l.cancel()
-	err := l.Listener.Close()
-	l.goroutines.Wait()
-	return err
-}
-
-func (l *listener) acceptAll() {
-	// slots keeps this loop from running ahead of the caller of Accept.
-	slots := make(chan struct{}, 2*MaxPending)
-	for l.ctx.Err() == nil {
-		raw, err := l.Listener.Accept()
-		if err != nil || !l.trusts(raw.RemoteAddr()) {
-			l.deliver(accepted{raw, err})
-			continue
-		}
-		l.addPending(raw)
-		slots <- struct{}{}
-		l.goroutines.Go(func() {
-			defer func() { <-slots }()
-			l.serveProxy(raw)
-		})
-	}
-}
-
-func (l *listener) trusts(remote net.Addr) bool {
+func (p *proxies) trusts(remote net.Addr) bool {
 	peer, _ := netip.ParseAddrPort(remote.String())
-	return slices.ContainsFunc(l.trusted, func(p netip.Prefix) bool { return p.Contains(peer.Addr().Unmap().WithZone("")) })
-}
-
-func (l *listener) deliver(a accepted) {
-	select {
-	case l.ready <- a:
-	case <-l.ctx.Done():
-		if a.err == nil {
-			a.conn.Close()
-		}
-	}
+	return slices.ContainsFunc(p.trusted, func(n netip.Prefix) bool { return n.Contains(peer.Addr().Unmap().WithZone("")) })
 }
 
 // addPending records a connection. If there are too many, it waits until another has its header or may be closed.
-func (l *listener) addPending(raw net.Conn) {
+func (p *proxies) addPending(raw net.Conn) {
 	for {
-		l.mu.Lock()
+		p.mu.Lock()
 		var evicted net.Conn
-		if len(l.pending) == MaxPending && time.Since(l.pending[0].since) >= minHeaderWait {
-			evicted, l.pending = l.pending[0].conn, l.pending[1:]
+		if len(p.pending) == MaxPending && time.Since(p.pending[0].since) >= minHeaderWait {
+			evicted, p.pending = p.pending[0].conn, p.pending[1:]
 		}
-		fits := len(l.pending) < MaxPending
+		fits := len(p.pending) < MaxPending
 		if fits {
-			l.pending = append(l.pending, pendingConn{raw, time.Now()})
+			p.pending = append(p.pending, pendingConn{raw, time.Now()})
 		}
-		l.mu.Unlock()
+		p.mu.Unlock()
 		if evicted != nil {
 			evicted.Close()
 		}
@@ -144,37 +97,38 @@ func (l *listener) addPending(raw net.Conn) {
 }
 
 // removePending reports whether the connection was still pending. If not, it has been closed to make room.
-func (l *listener) removePending(raw net.Conn) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	i := slices.IndexFunc(l.pending, func(p pendingConn) bool { return p.conn == raw })
+func (p *proxies) removePending(raw net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(p.pending, func(c pendingConn) bool { return c.conn == raw })
 	if i >= 0 {
-		l.pending = slices.Delete(l.pending, i, i+1)
+		p.pending = slices.Delete(p.pending, i, i+1)
 	}
 	return i >= 0
 }
 
-// serveProxy reads the header of a trusted connection, and delivers or closes that connection.
-func (l *listener) serveProxy(raw net.Conn) {
+// prepare reads the header of a pending connection. On failure, it closes the connection and returns nil.
+func (p *proxies) prepare(ctx context.Context, raw net.Conn) net.Conn {
 	c := &Conn{Conn: socket.Wrap(raw), raw: raw, remote: raw.RemoteAddr()}
-	stop := context.AfterFunc(l.ctx, func() { raw.Close() })
+	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	err := c.readHeader()
 	stop()
-	switch open := l.removePending(raw); {
-	case !open || l.ctx.Err() != nil:
+	if open := p.removePending(raw); !open || ctx.Err() != nil {
 		raw.Close()
-	case err != nil:
-		l.warn(raw.RemoteAddr(), err)
-		raw.Close()
-	default:
-		l.deliver(accepted{conn: c})
+		return nil
 	}
+	if err != nil {
+		p.warn(raw.RemoteAddr(), err)
+		raw.Close()
+		return nil
+	}
+	return c
 }
 
-func (l *listener) warn(proxy net.Addr, err error) {
+func (p *proxies) warn(proxy net.Addr, err error) {
 	const message = "closed a connection with an invalid PROXY protocol header"
-	level, times := l.warnings.Record(message)
-	l.log.Log(context.Background(), level, message, "proxy", proxy.String(), "error", err, "times", times)
+	level, times := p.warnings.Record(message)
+	p.log.Log(context.Background(), level, message, "proxy", proxy.String(), "error", err, "times", times)
 }
 
 // Conn is a connection from a trusted address, after its header.
