@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
+
 	"holt/raftfsm/filename"
 )
 
@@ -49,6 +51,17 @@ func (p *DirectoryPreparer) deepestMountPoint() string {
 		}
 	}
 	return ""
+}
+
+// isMountPoint reports whether a reachable file system is mounted at an absolute path that has no symbolic links. It reports
+// false on Windows, where the path of a missing share cannot be created.
+func isMountPoint(path string) bool {
+	// The dot makes an automounter bring back a share that was merely idle, which mountinfo avoids.
+	if _, err := os.Stat(path + "/."); err != nil {
+		return false
+	}
+	mounted, err := mountinfo.Mounted(path)
+	return err == nil && mounted
 }
 
 // isBelow reports whether path is a descendant of dir.
