@@ -31,8 +31,7 @@ const (
 // monotonic. It therefore stays valid when the member's wall clock jumps.
 type clusterClock struct {
 	offset   atomic.Int64
-	measured atomic.Bool   // a quorum has responded at least once
-	compared atomic.Bool   // a quorum has reported its clocks at least once, which older releases do not
+	compared atomic.Bool   // a quorum has reported its clocks at least once
 	agreed   atomic.Bool   // the clocks of a quorum have agreed at least once
 	checkNow chan struct{} // capacity 1
 
@@ -89,9 +88,6 @@ func (n *Node) askClocks(own int64) (offsets []int64, quorum int) {
 		}
 		return &offset, nil
 	})
-	if len(responses) >= quorum {
-		n.clock.measured.Store(true)
-	}
 	for _, offset := range responses {
 		if offset != nil {
 			offsets = append(offsets, *offset)
@@ -134,7 +130,7 @@ func (n *Node) stateIsAheadOf(offset int64) bool {
 
 // ensureClocksRead keeps a member that leads right after its start from stamping entries with an unchecked clock.
 func (n *Node) ensureClocksRead() {
-	if !n.clock.measured.Load() {
+	if !n.clock.compared.Load() {
 		n.clock.offset.Store(n.readClocks().offset)
 	}
 }
