@@ -79,7 +79,7 @@ linters:
         certs:
           list-mode: strict
           files: ["**/raftfsm/certs/*.go", "**/raftfsm/textfile/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile]
+          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile, golang.org/x/text]
         reaper:
           list-mode: strict
           files: ["**/raftfsm/reaper/*.go", "!$test"]
@@ -240,7 +240,7 @@ linters:
         statefulset:
           list-mode: strict
           files: ["**/cmd/holt/statefulset/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/textfile, holt/cmd/holt/setting, holt/httpapi/wire]
+          allow: [$gostd, holt/raftfsm/textfile, holt/httpapi/wire]
         diagnosis:
           list-mode: strict
           files: ["**/cmd/holt/diagnosis/*.go", "!$test"]
@@ -300,7 +300,7 @@ linters:
         main: # lists the subcommands, and is the only package that may import their groups
           list-mode: strict
           files: ["**/cmd/holt/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, github.com/alecthomas/kong]
+          allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, holt/raftfsm/textfile, github.com/alecthomas/kong]
         cmd: # client subcommands use only the HTTP API and the formats of exports and backups; no group imports another
           list-mode: strict
           files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go"]

@@ -54,7 +54,7 @@ func invalidSettings() map[string][]invalidSetting {
 		"HOLT_URL":            invalidValues(notURLs...),
 		"HOLT_RAFT_ADDR":      append(invalidValues(notAddresses...), invalidSetting{"0.0.0.0:7071", nil, "HOLT_PEER_SECRET"}, invalidSetting{"127.0.0.1:7070", []string{"HOLT_HTTP_ADDR=127.0.0.1:7070"}, "HOLT_HTTP_ADDR"}),
 		"HOLT_RAFT_ADVERTISE": append(invalidValues(notAddresses...), invalidSetting{"10.1.2.3:7071", nil, "HOLT_PEER_SECRET"}, invalidSetting{"127.0.0.1:9", []string{"HOLT_CLUSTER=" + clusterList}, "m1"}),
-		"HOLT_DATA_DIR":       invalidValues("/dev/null/data", "/proc/no-such-folder/data", `"data"`, "data\r", "data ", "~/data", setting.ByteOrderMark+"data"),
+		"HOLT_DATA_DIR":       invalidValues("/dev/null/data", "/proc/no-such-folder/data", `"data"`, "data\r", "data ", "~/data", "\ufeffdata"),
 		"HOLT_CLUSTER": invalidValues("m1", "m1=127.0.0.1", "m1=127.0.0.1=http://h", "m1=127.0.0.1:99999=http://h", "m1=127.0.0.1:1=h:7070", "m1=127.0.0.1:1=http://:7070",
 			"=127.0.0.1:1=http://h", clusterList+",m1=127.0.0.1:9=http://h", clusterList+",m3=127.0.0.1:1=http://h", "m1=0.0.0.0:1=http://h,m2=127.0.0.1:2=http://i",
 			"m1=127.0.0.1:1=http://h,m2=:2=http://i", `"`+clusterList+`"`, "'m1'=127.0.0.1:1=http://h"),

@@ -10,6 +10,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/zookeeper"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/textfile/textfiletest"
 	"holt/raftfsm/znode"
 	"holt/sessions/login"
 )
@@ -72,6 +73,17 @@ func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
 			if !strings.Contains(report, c.listed) || !strings.HasPrefix(report, "wrote ") {
 				t.Errorf("the forced export printed\n%s\nwant a report that starts with \"wrote\" and contains %q", report, c.listed)
 			}
+		})
+	}
+}
+
+// Without the password of ann, the export would be refused.
+func TestExportToZookeeperReadsPasswordsInCommonEncodings(t *testing.T) {
+	backup := backupWithAccess(t, "user:ann:cdrwa", "")
+	for name, contents := range textfiletest.Forms("# users\nann:secret\n") {
+		t.Run(name, func(t *testing.T) {
+			passwords := textfiletest.Write(t, contents)
+			mustExit(t, cli.ExitDone, backup, "export", "--from-snapshot", "-", "--to-zookeeper", t.TempDir(), "--passwords", passwords)
 		})
 	}
 }

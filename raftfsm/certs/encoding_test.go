@@ -8,18 +8,10 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf16"
 
 	"holt/raftfsm/certs"
+	"holt/raftfsm/textfile/textfiletest"
 )
-
-func toUTF16(order binary.AppendByteOrder, s string) string {
-	var b []byte
-	for _, unit := range utf16.Encode([]rune(s)) {
-		b = order.AppendUint16(b, unit)
-	}
-	return string(b)
-}
 
 func toCRLF(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") }
 
@@ -30,8 +22,8 @@ var savedAs = map[string]func(string) string{
 	"CRLF":             toCRLF,
 	"BOM":              func(s string) string { return "\uFEFF" + s },
 	"BOM and CRLF":     func(s string) string { return "\uFEFF" + toCRLF(s) },
-	"UTF-16LE":         func(s string) string { return toUTF16(binary.LittleEndian, "\uFEFF"+toCRLF(s)) },
-	"UTF-16BE":         func(s string) string { return toUTF16(binary.BigEndian, "\uFEFF"+s) },
+	"UTF-16LE":         func(s string) string { return textfiletest.UTF16(binary.LittleEndian, "\uFEFF"+toCRLF(s)) },
+	"UTF-16BE":         func(s string) string { return textfiletest.UTF16(binary.BigEndian, "\uFEFF"+s) },
 }
 
 // ReadPassword accepts UTF-8 and UTF-16 files with a byte order mark or CRLF line endings, and consumes only the first
@@ -52,11 +44,30 @@ func TestReadPasswordDecodesCommonFileEncodings(t *testing.T) {
 		"":                                       "no password",
 		"\uFEFF\r\nsecond line":                  "no password",
 		strings.Repeat("x", certs.MaxPassword+1): "longer than",
-		toUTF16(binary.LittleEndian, "secret\n"): "UTF-16",
-		toUTF16(binary.BigEndian, "secret\n"):    "UTF-16",
+		textfiletest.UTF16(binary.LittleEndian, "secret\n"): "UTF-16",
+		textfiletest.UTF16(binary.BigEndian, "secret\n"):    "UTF-16",
 	} {
 		if _, err := certs.ReadPassword(strings.NewReader(text), "f"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ReadPassword(%.20q) = %v, want an error containing %q", text, err, want)
+		}
+	}
+}
+
+// Logins and the connections between members depend on these results, which must therefore never change.
+func TestRandomSecretsKeepTheirBytes(t *testing.T) {
+	for raw, want := range map[string]string{
+		"a\xff\x00\xe9b":           "a\xff\x00\xe9b",
+		"\ufeff\xff\xfeab":         "\xff\xfeab",
+		"\ufeff\ufeffa":            "\ufeffa",
+		"\xff\xfe\xff\xfea\x00":    "a",
+		"\xff\xfe\x01\xdc\x02\xdc": "\ufffd\ufffd",
+		"\xfe\xff\x0a\x00\x00a":    "\u0a00a",
+	} {
+		if got := certs.DecodeSecret(raw); got != want {
+			t.Errorf("DecodeSecret(%q) = %q, want %q", raw, got, want)
+		}
+		if got, err := certs.ReadPassword(strings.NewReader(raw), "f"); got != want || err != nil {
+			t.Errorf("ReadPassword(%q) = %q, %v, want %q", raw, got, err, want)
 		}
 	}
 }

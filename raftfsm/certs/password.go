@@ -9,14 +9,15 @@ import (
 	"os"
 	"strings"
 	"unicode/utf16"
+
+	"holt/raftfsm/textfile"
 )
 
 // MaxPassword is the maximum length of a password in bytes. It allows for a JWT.
 const MaxPassword = 16 << 10
 
-// Byte-order marks, which Windows editors and PowerShell put at the start of a text file.
+// The byte-order marks of UTF-16.
 const (
-	bomUTF8    = "\xef\xbb\xbf"
 	bomUTF16LE = "\xff\xfe"
 	bomUTF16BE = "\xfe\xff"
 )
@@ -39,7 +40,7 @@ func ReadPassword(r io.Reader, name string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading the password from %s: %w", name, err)
 	}
-	password := strings.TrimSuffix(strings.TrimPrefix(line, bomUTF8), "\r")
+	password := strings.TrimSuffix(DecodeSecret(line), "\r")
 	switch {
 	case password == "":
 		return "", fmt.Errorf("%s has no password in its first line", name)
@@ -51,33 +52,43 @@ func ReadPassword(r io.Reader, name string) (string, error) {
 	return password, nil
 }
 
-// readFirstLine reads one byte at a time up to the first newline. It stops early once the line is certainly too long.
+// readFirstLine returns the bytes before the first newline, which it reads one code unit at a time. It stops early once the
+// line is certainly too long.
 func readFirstLine(r io.Reader) (string, error) {
+	const maxUnits = len(textfile.ByteOrderMark) + MaxPassword + len("\r")
 	var line []byte
-	for b := make([]byte, 1); len(line) <= len(bomUTF8)+MaxPassword+len("\r"); {
-		if _, err := io.ReadFull(r, b); errors.Is(err, io.EOF) || err == nil && b[0] == '\n' {
+	newline := []byte("\n")
+	for len(line) <= maxUnits*len(newline) {
+		unit := make([]byte, len(newline))
+		if _, err := io.ReadFull(r, unit); errors.Is(err, io.EOF) || err == nil && bytes.Equal(unit, newline) {
 			break
 		} else if err != nil {
 			return "", err
 		}
-		switch line = append(line, b[0]); {
-		case bytes.Equal(line, []byte(bomUTF16LE)):
-			return readUTF16Line(r, binary.LittleEndian)
-		case bytes.Equal(line, []byte(bomUTF16BE)):
-			return readUTF16Line(r, binary.BigEndian)
+		line = append(line, unit...)
+		switch string(line) {
+		case bomUTF16LE:
+			newline = []byte("\n\x00")
+		case bomUTF16BE:
+			newline = []byte("\x00\n")
 		}
 	}
 	return string(line), nil
 }
 
-func readUTF16Line(r io.Reader, order binary.ByteOrder) (string, error) {
-	var line []uint16
-	for b := make([]byte, 2); len(line) <= MaxPassword+len("\r"); line = append(line, order.Uint16(b)) {
-		if _, err := io.ReadFull(r, b); errors.Is(err, io.EOF) || err == nil && order.Uint16(b) == '\n' {
-			break
-		} else if err != nil {
-			return "", err
+// DecodeSecret removes the byte-order mark from a password or a secret, and converts UTF-16 with a mark to UTF-8.
+//
+// A secret may consist of random bytes that happen to begin with a mark, and the result must never change, or its owner would be
+// locked out. textfile.Decode is not suitable, because it treats repeated marks and invalid UTF-16 differently.
+func DecodeSecret(raw string) string {
+	for mark, order := range map[string]binary.ByteOrder{bomUTF16LE: binary.LittleEndian, bomUTF16BE: binary.BigEndian} {
+		if rest, ok := bytes.CutPrefix([]byte(raw), []byte(mark)); ok {
+			units := make([]uint16, len(rest)/2)
+			for i := range units {
+				units[i] = order.Uint16(rest[2*i:])
+			}
+			raw = string(utf16.Decode(units))
 		}
 	}
-	return string(utf16.Decode(line)), nil
+	return strings.TrimPrefix(raw, textfile.ByteOrderMark)
 }

@@ -10,11 +10,13 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"holt/raftfsm/textfile"
 )
 
 // pemCleaner undoes what editors, shells and cat do to PEM files. PEM is ASCII, so removing byte-order marks and NUL bytes
 // also decodes UTF-16, even in a bundle that was concatenated from files with different encodings.
-var pemCleaner = strings.NewReplacer(bomUTF8, "", bomUTF16LE, "", bomUTF16BE, "", "\x00", "", "\r", "\n")
+var pemCleaner = strings.NewReplacer(textfile.ByteOrderMark, "", bomUTF16LE, "", bomUTF16BE, "", "\x00", "", "\r", "\n")
 
 var (
 	// looseLineBreak matches a line break together with the indentation and the empty lines around it.

@@ -3,12 +3,21 @@
 package textfile
 
 import (
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"os"
-	"unicode/utf16"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
+
+// ByteOrderMark is the prefix that some editors add to UTF-8. Decode removes it from the start of a file, but it can also
+// begin a value that was copied from a file, or any line of files that were concatenated.
+const ByteOrderMark = "\ufeff"
+
+var errTruncated = errors.New("the UTF-16 text ends in the middle of a character; save the file as UTF-8")
 
 // Read returns the contents of a file or a pipe, or an error if there are more than limit bytes.
 func Read(path string, limit int64) ([]byte, error) {
@@ -37,24 +46,25 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	return contents, err
 }
 
-// FromUTF16 converts UTF-16 with a byte-order mark to UTF-8, and drops an odd last byte. Other contents are unchanged.
-func FromUTF16(contents []byte) string {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(contents) >= 2 && order.Uint16(contents) == '\ufeff' {
-			units := make([]uint16, len(contents)/2-1)
-			for i := range units {
-				units[i] = order.Uint16(contents[2+2*i:])
-			}
-			return string(utf16.Decode(units))
-		}
-	}
-	return string(contents)
+// ReadText is like Read, but decodes the contents. It ignores an odd last byte in UTF-16, which is what a tool leaves when it
+// adds or removes the final newline as a single byte.
+func ReadText(path string, limit int64) (string, error) {
+	contents, err := Read(path, limit)
+	text, _ := Decode(contents)
+	return text, err
 }
 
-// Decode returns contents as text. Unlike FromUTF16 it leaves truncated UTF-16 unconverted, so that a parser rejects it.
-func Decode(contents []byte) string {
-	if len(contents)%2 != 0 {
-		return string(contents)
+// Decode returns contents without leading byte-order marks, and converts them to UTF-8 if the first mark indicates UTF-16. An
+// unpaired surrogate becomes U+FFFD. All other contents keep their bytes, even those that are not valid UTF-8.
+//
+// If UTF-16 has an odd last byte, Decode returns the text before that byte and an error. It fails for no other reason.
+func Decode(contents []byte) (string, error) {
+	raw := string(contents)
+	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), raw) // The decoders replace invalid input and never fail.
+	converted := !strings.HasSuffix(raw, text)
+	text = strings.TrimLeft(text, ByteOrderMark) // iconv keeps the mark of its input after the one that it adds.
+	if converted && len(raw)%2 != 0 {
+		return strings.TrimSuffix(text, "\ufffd"), errTruncated
 	}
-	return FromUTF16(contents)
+	return text, nil
 }

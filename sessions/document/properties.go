@@ -61,15 +61,18 @@ func (b *Builder) addProperties(root znode.Path, contents []byte) error {
 // parseProperties reads a Java properties file in UTF-8, UTF-16 or Latin-1. It gives the library one
 // entry at a time, because the library reports neither lines nor repeated keys.
 func (b *Builder) parseProperties(contents []byte) ([]property, error) {
-	text := textfile.Decode(contents)
+	text, err := textfile.Decode(contents)
+	if err != nil {
+		return nil, err
+	}
 	if !utf8.ValidString(text) {
 		var decoded strings.Builder
-		for _, latin1 := range contents {
+		for _, latin1 := range []byte(text) {
 			decoded.WriteRune(rune(latin1))
 		}
 		text = decoded.String()
 	}
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.Trim(text, "\ufeff\x1a"))
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.Trim(text, textfile.ByteOrderMark+"\x1a"))
 	hasDocuments := springSeparator.MatchString(text)
 	var all []property
 	positions := make(map[string]int) // in all

@@ -3,12 +3,13 @@ package access
 import (
 	"bytes"
 	"io"
+	"maps"
 	"runtime"
 	"strconv"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
+	"holt/raftfsm/textfile/textfiletest"
 	"holt/tests/tier"
 )
 
@@ -51,14 +52,9 @@ func TestParseAcceptsCommonEncodingsAndStyles(t *testing.T) {
 	if err := mustParse(t, cleanFile).WriteJSON(&inJSON); err != nil {
 		t.Fatal(err)
 	}
-	inUTF16 := []byte{0xff, 0xfe}
-	for _, unit := range utf16.Encode([]rune(cleanFile)) {
-		inUTF16 = append(inUTF16, byte(unit), byte(unit>>8))
-	}
-	for name, text := range map[string]string{
-		"clean":            cleanFile,
+	files := textfiletest.Forms(cleanFile)
+	maps.Copy(files, map[string]string{
 		"Windows":          "\ufeff" + strings.ReplaceAll(cleanFile, "\n", "\r\n") + "\x1a",
-		"UTF-16":           string(inUTF16),
 		"document markers": "# Access rules\n---\n" + cleanFile + "---\n",
 		"JSON with tabs":   strings.ReplaceAll(inJSON.String(), "  ", "\t"),
 		"handwritten": `
@@ -68,7 +64,8 @@ policies:
 users:
     search:
     ann: {groups: [superusers, pay]}`,
-	} {
+	})
+	for name, text := range files {
 		if got := yamlOf(t, mustParse(t, text)); got != cleanFile {
 			t.Errorf("%s: the file is read as\n%s\nwant\n%s", name, got, cleanFile)
 		}

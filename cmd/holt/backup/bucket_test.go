@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"holt/raftfsm/textfile/textfiletest"
 )
 
 // openTestBucket returns a store whose requests go to handler. The tests in tests/process/backup_s3_test.go use a real server.
@@ -212,6 +214,16 @@ func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 		}
 		if profile, err := readProfile(); err != nil || profile["endpoint_url"] != "http://localhost:1" {
 			t.Errorf("%q: readProfile() = %v, %v; want the endpoint http://localhost:1", text, profile, err)
+		}
+	}
+}
+
+func TestAWSFilesAreReadInCommonEncodings(t *testing.T) {
+	for name, contents := range textfiletest.Forms("[default]\nregion = north # ours\naws_secret_access_key = sécret\n") {
+		t.Setenv("AWS_CONFIG_FILE", textfiletest.Write(t, contents))
+		t.Setenv("AWS_PROFILE", "")
+		if profile, err := readProfile(); err != nil || profile["region"] != "north" || profile["aws_secret_access_key"] != "sécret" {
+			t.Errorf("%s: readProfile() = %v, %v; want the region north and the secret sécret", name, profile, err)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"holt/cmd/holt/setting"
 	"holt/raftfsm/textfile"
 )
 
@@ -67,13 +66,13 @@ type Identities []age.Identity
 func ReadIdentities(files []string) (Identities, error) {
 	var identities Identities
 	for _, name := range files {
-		text, err := readIdentityFile(name)
+		text, err := textfile.ReadText(name, maxIdentityFileBytes)
 		if err != nil {
 			return nil, err
 		}
 		found := false
 		for number, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
-			line = strings.TrimSpace(strings.TrimPrefix(line, setting.ByteOrderMark))
+			line = strings.TrimSpace(strings.TrimPrefix(line, textfile.ByteOrderMark))
 			if line == "" || line[0] == '#' {
 				continue
 			}
@@ -88,11 +87,6 @@ func ReadIdentities(files []string) (Identities, error) {
 		}
 	}
 	return identities, nil
-}
-
-func readIdentityFile(name string) (string, error) {
-	text, err := textfile.Read(name, maxIdentityFileBytes)
-	return setting.FromUTF16(string(text)), err
 }
 
 // Decrypt returns the plain contents of a backup, which need not be encrypted. If an encrypted one is damaged or

@@ -8,9 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"filippo.io/age"
+
+	"holt/raftfsm/textfile/textfiletest"
 )
 
 func newKey(t *testing.T) *age.X25519Identity {
@@ -85,15 +86,10 @@ func TestErrorsAboutAMisplacedOrMistypedSecretKeyDoNotRevealIt(t *testing.T) {
 // in UTF-16.
 func TestIdentityFilesAreReadAsEditorsSaveThem(t *testing.T) {
 	text := "# created: today\n" + newKey(t).String() + "\n"
-	wide := []byte{0xff, 0xfe}
-	for _, unit := range utf16.Encode([]rune(text)) {
-		wide = append(wide, byte(unit), byte(unit>>8))
-	}
-	for _, saved := range []string{text, "\uFEFF" + text, strings.ReplaceAll(text, "\n", " \r\n"), strings.ReplaceAll(text, "\n", "\r"), string(wide)} {
-		file := filepath.Join(t.TempDir(), "key.txt")
-		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	forms := textfiletest.Forms(text)
+	forms["trailing spaces"] = strings.ReplaceAll(text, "\n", " \r\n")
+	for _, saved := range forms {
+		file := textfiletest.Write(t, saved)
 		if keys, err := ReadIdentities([]string{file}); err != nil || len(keys) != 1 {
 			t.Errorf("ReadIdentities() of %.30q gives %d keys, %v; want one key", saved, len(keys), err)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"holt/cmd/holt/setting"
+	"holt/raftfsm/certs"
 	"holt/raftfsm/textfile"
 )
 
@@ -47,7 +48,7 @@ func readSecret(path string) (secret, error) {
 		return "", fmt.Errorf("%w%s", err, setting.PathHint(path))
 	}
 	text := strings.TrimSpace(string(b))
-	if strings.TrimPrefix(text, setting.ByteOrderMark) == "" {
+	if strings.TrimPrefix(text, textfile.ByteOrderMark) == "" {
 		return "", fmt.Errorf("%s is empty", path)
 	}
 	return secret(text), nil
@@ -93,7 +94,7 @@ func (c Config) checkSecret() error {
 // normalized returns the secret without a byte order mark, UTF-16 encoding and surrounding white space. Quotes and ~ are part
 // of a secret.
 func (s secret) normalized() []byte {
-	text := strings.TrimSpace(strings.TrimPrefix(setting.FromUTF16(string(s)), setting.ByteOrderMark))
+	text := strings.TrimSpace(certs.DecodeSecret(string(s)))
 	if len(text) < minSecret {
 		return []byte(s) // trimming must not make a secret short enough to guess
 	}

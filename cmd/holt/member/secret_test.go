@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"holt/raftfsm/textfile/textfiletest"
 )
 
 // Whether the peer secret comes from a file or a variable, surrounding white space and a byte order mark are removed,
@@ -13,11 +15,10 @@ import (
 // rejected.
 func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
 	const clean = "0123456789abcdef"
-	utf16 := "\xff\xfe"
-	for _, r := range clean + "\r\n" {
-		utf16 += string(byte(r)) + "\x00"
-	}
-	for _, text := range []string{clean, clean + "\n", "\ufeff" + clean + "\r\n", " " + clean + "\r", utf16} {
+	forms := textfiletest.Forms(clean + "\n")
+	forms["no newline"] = clean
+	forms["space"] = " " + clean + "\r"
+	for _, text := range forms {
 		path := filepath.Join(t.TempDir(), "secret")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"strings"
@@ -18,17 +17,16 @@ const MaxTemplateBytes = 1 << 20
 // A byte-order mark is removed, and UTF-16 with a byte-order mark is converted to UTF-8. Apart from that, the text outside
 // the actions is copied byte for byte, including its line endings.
 func Parse(name string, r io.Reader) (*Template, error) {
-	source, err := textfile.ReadAll(r, "the template "+name, MaxTemplateBytes)
+	contents, err := textfile.ReadAll(r, "the template "+name, MaxTemplateBytes)
 	if err != nil {
 		return nil, err
 	}
-	source = []byte(strings.TrimPrefix(textfile.Decode(source), "\ufeff"))
-	truncatedUTF16 := textfile.FromUTF16(source) != string(source)
-	if truncatedUTF16 || bytes.IndexByte(source, 0) >= 0 {
+	source, err := textfile.Decode(contents)
+	if err != nil || strings.ContainsRune(source, 0) {
 		return nil, fmt.Errorf("the template %s is not text in a supported encoding; save it as UTF-8", name)
 	}
 	// An empty file is far more likely to be a failed copy than a request to empty the output.
-	if len(bytes.TrimSpace(source)) == 0 {
+	if strings.TrimSpace(source) == "" {
 		return nil, fmt.Errorf("the template %s is empty", name)
 	}
 	// Only the calls that addLookahead inserts may use its functions, so the parser must not know them.
@@ -36,7 +34,7 @@ func Parse(name string, r io.Reader) (*Template, error) {
 	delete(reads, announceFunction)
 	delete(reads, readyFunction)
 	parsed := template.New(name).Option("missingkey=error").Funcs(strictBuiltins()).Funcs(textFunctions()).Funcs(reads)
-	if _, err := parsed.Parse(string(source)); err != nil {
+	if _, err := parsed.Parse(source); err != nil {
 		return nil, withEquivalent(err)
 	}
 	t := &Template{parsed: parsed}

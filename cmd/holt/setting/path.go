@@ -3,13 +3,15 @@ package setting
 import (
 	"strings"
 	"unicode"
+
+	"holt/raftfsm/textfile"
 )
 
 // OddPath describes a likely mistake in a path, or returns "" if it finds none. Such mistakes arise because env files
 // keep quotes, editors add line endings, and only a shell expands ~.
 func OddPath(path string) string {
 	switch {
-	case strings.HasPrefix(path, ByteOrderMark):
+	case strings.HasPrefix(path, textfile.ByteOrderMark):
 		return "begins with a byte-order mark"
 	case Quoted(strings.TrimSpace(path)):
 		return "has quotes around it"

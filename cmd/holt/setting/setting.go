@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"holt/httpapi/units"
+	"holt/raftfsm/textfile"
 )
 
 // Values of the "reads" struct tag, which selects how a setting is parsed. A field without the tag is a single word,
@@ -25,9 +26,6 @@ const (
 	readsSize   = "size"   // an integer that counts bytes; see ParseSize
 	readsSecret = "secret" // taken verbatim
 )
-
-// ByteOrderMark is the prefix that some editors add to UTF-8 files.
-const ByteOrderMark = "\uFEFF"
 
 // setter is implemented by the types that parse their own values.
 type setter interface{ Set(text string) error }
@@ -135,7 +133,7 @@ func Word(text string) (string, error) { return clean(text, "") }
 
 // clean strips a byte-order mark and surrounding whitespace. It rejects control characters, and quotes around a word.
 func clean(text, reads string) (string, error) {
-	text = strings.TrimSpace(strings.TrimPrefix(text, ByteOrderMark))
+	text = strings.TrimSpace(strings.TrimPrefix(text, textfile.ByteOrderMark))
 	for _, r := range text {
 		if unicode.IsControl(r) {
 			return "", fmt.Errorf("contains %s", controlName(r))
@@ -169,7 +167,7 @@ func Quoted(s string) bool {
 
 // List splits a comma-separated list. It trims each item and drops empty ones.
 func List(text string) (items []string) {
-	for item := range strings.SplitSeq(strings.TrimPrefix(text, ByteOrderMark), ",") {
+	for item := range strings.SplitSeq(strings.TrimPrefix(text, textfile.ByteOrderMark), ",") {
 		if item = strings.TrimSpace(item); item != "" {
 			items = append(items, item)
 		}

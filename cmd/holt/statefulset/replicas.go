@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 
-	"holt/cmd/holt/setting"
 	"holt/httpapi/wire"
 	"holt/raftfsm/textfile"
 )
@@ -76,11 +75,11 @@ func Parse(text string) (Replicas, error) {
 
 // ReadFile parses a file in the format of Parse.
 func ReadFile(path string) (Replicas, error) {
-	b, err := textfile.Read(path, maxFileBytes)
+	text, err := textfile.ReadText(path, maxFileBytes)
 	if err != nil {
 		return Replicas{}, err
 	}
-	r, err := Parse(strings.TrimPrefix(setting.FromUTF16(string(b)), setting.ByteOrderMark))
+	r, err := Parse(text)
 	if err != nil {
 		return Replicas{}, fmt.Errorf("%s: %w", path, err)
 	}

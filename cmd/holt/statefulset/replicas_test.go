@@ -26,6 +26,8 @@ func TestReadFileParsesReplicaCountsOrReportsAnError(t *testing.T) {
 		{"holt=3\nholt-observer=0\n", "holt=3 holt-observer=0"},
 		{"\uFEFFholt=3\r\n\r\n  o=2", "holt=3 o=2"},
 		{"\xff\xfeh\x00=\x001\x00", "h=1"},
+		{"\xfe\xff\x00h\x00=\x001", "h=1"},
+		{"holt=3\ro=2\r", "holt=3 o=2"},
 		{"", "expected NAME=COUNT"},
 		{"a=1 b=1 c=1", "expected NAME=COUNT"},
 		{"holt=-1", "such as holt=3"},

@@ -14,6 +14,7 @@ import (
 
 	"holt/cmd/holt/atomicfile"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/textfile"
 )
 
 // ErrNoUser indicates that the file does not list a user.
@@ -24,7 +25,7 @@ func Set(path, user, password string) (added bool, err error) {
 	if why := acl.CheckUser(user); why != "" {
 		return false, errors.New(why)
 	}
-	if strings.TrimSpace(user) != user || strings.HasPrefix(user, "#") || strings.HasPrefix(user, bom) {
+	if strings.TrimSpace(user) != user || strings.HasPrefix(user, "#") || strings.HasPrefix(user, textfile.ByteOrderMark) {
 		return false, errors.New("a user name must not start with # or have leading or trailing spaces")
 	}
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)

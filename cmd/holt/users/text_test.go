@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf16"
+
+	"holt/raftfsm/textfile"
+	"holt/raftfsm/textfile/textfiletest"
 )
 
 const (
@@ -26,17 +28,10 @@ func fileWith(t *testing.T, text string) string {
 	return path
 }
 
-func inUTF16(order binary.AppendByteOrder, text string) string {
-	var b []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
-		b = order.AppendUint16(b, unit)
-	}
-	return string(b)
-}
-
 // Open and Remove handle byte-order marks, UTF-16, all line endings and extra spaces. UTF-16 without a byte-order mark and
 // names with control characters are rejected.
 func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
+	const bom = textfile.ByteOrderMark
 	ann, bob := "änn:"+firstHash, "bob:"+firstHash
 	for name, text := range map[string]string{
 		"byte-order mark":       bom + ann + "\n" + bob,
@@ -44,8 +39,8 @@ func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 		"concatenated":          bom + bob + "\r\n" + bom + ann + "\r\n",
 		"CR":                    ann + "\r" + bob + "\r",
 		"spaces":                " änn : " + firstHash + " \n" + bob,
-		"UTF-16LE":              inUTF16(binary.LittleEndian, bom+ann+"\r\n"+bob+"\r\n"),
-		"UTF-16BE":              inUTF16(binary.BigEndian, bom+ann+"\n"+bob),
+		"UTF-16LE":              textfiletest.UTF16(binary.LittleEndian, bom+ann+"\r\n"+bob+"\r\n"),
+		"UTF-16BE":              textfiletest.UTF16(binary.BigEndian, bom+ann+"\n"+bob),
 		"added again, unmarked": bom + "änn:" + secondHash + "\n" + bob + "\n" + ann,
 	} {
 		path := fileWith(t, text)
@@ -61,7 +56,11 @@ func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 			t.Errorf("%s: a second Remove() = %v, want ErrNoUser", name, err)
 		}
 	}
-	for text, want := range map[string]string{inUTF16(binary.LittleEndian, bob): "UTF-16", "a\x1b[2J:" + firstHash: "control characters"} {
+	for text, want := range map[string]string{
+		textfiletest.UTF16(binary.LittleEndian, bob):           "UTF-16",
+		textfiletest.UTF16(binary.LittleEndian, bom+bob) + "a": "middle of a character",
+		"a\x1b[2J:" + firstHash:                                "control characters",
+	} {
 		if _, err := Names(fileWith(t, text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with the file %q, Names() = %v, want an error with %q", text, err, want)
 		}

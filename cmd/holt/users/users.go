@@ -38,9 +38,6 @@ const (
 	reloadInterval = 500 * time.Millisecond
 )
 
-// bom is the byte-order mark, which Windows editors put at the start of a file. Concatenation can move it to any line.
-const bom = "\ufeff"
-
 // List holds the contents of a users file. It is safe for concurrent use.
 type List struct {
 	path   string
@@ -105,7 +102,13 @@ func load(path string, read textfile.ReadFunc) (text []byte, hashes map[string]s
 	if text, err = read(path); err != nil {
 		return nil, nil, err
 	}
-	text = []byte(textfile.Decode(text))
+	if !bytes.HasPrefix(text, []byte(textfile.ByteOrderMark)) { // parse needs the mark of UTF-8, and an edit preserves it.
+		decoded, err := textfile.Decode(text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
+		}
+		text = []byte(decoded)
+	}
 	if !bytes.Contains(text, []byte("\n")) {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}
@@ -129,7 +132,7 @@ func parse(text []byte) (map[string]string, error) {
 			continue
 		}
 		cost, err := bcrypt.Cost([]byte(hash))
-		hasMark := bytes.HasPrefix(line, []byte(bom))
+		hasMark := bytes.HasPrefix(line, []byte(textfile.ByteOrderMark))
 		switch {
 		case bytes.ContainsRune(line, 0):
 			return nil, fmt.Errorf("line %d: the file appears to be UTF-16 without a byte-order mark; save it as UTF-8", n)
@@ -152,7 +155,7 @@ func parse(text []byte) (map[string]string, error) {
 
 // splitLine returns the name and hash on a line. ok is false for an empty line or a comment.
 func splitLine(line []byte) (name, hash string, ok bool) {
-	text := strings.TrimSpace(strings.TrimLeft(string(line), bom))
+	text := strings.TrimSpace(strings.TrimLeft(string(line), textfile.ByteOrderMark))
 	if text == "" || text[0] == '#' {
 		return "", "", false
 	}

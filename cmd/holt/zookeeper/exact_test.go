@@ -14,6 +14,7 @@ import (
 
 	"holt/cmd/holt/zookeeper/server"
 	"holt/httpapi/wire"
+	"holt/raftfsm/textfile/textfiletest"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -266,6 +267,17 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 		"ssl.keyStore.password: set HOLT_TLS_CERT", "warning: localSessionsEnabled", "does not answer nope", "is not a number", "setting: invented: holt has no equivalent")
 	if strings.Contains(findings, "hunter2") || strings.Contains(findings, "reconfig") {
 		t.Errorf("the findings reveal a password or list a disabled feature:\n%s", findings)
+	}
+}
+
+func TestZooCfgIsReadInCommonEncodings(t *testing.T) {
+	forms := textfiletest.Forms("dataDir=/café\n# comment\nclientPort=21\\\n  81\n")
+	forms["Latin-1"] = "dataDir=/caf\xe9\nclientPort=2181"
+	forms["Latin-1 after a byte-order mark"] = "\ufeff" + forms["Latin-1"]
+	for name, contents := range forms {
+		if c, err := readZooConfig(textfiletest.Write(t, contents)); c.value("dataDir") != "/café" || c.value("clientPort") != "2181" {
+			t.Errorf("%s: readZooConfig() = %v, %v; want the dataDir /café and the clientPort 2181", name, c, err)
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	guard "holt/raftfsm/acl"
+	"holt/raftfsm/textfile"
 )
 
 // Passwords maps user names to their passwords. ZooKeeper has no accounts, so clients may share a name and still have
@@ -24,7 +25,7 @@ func ParsePasswords(text string) (Passwords, error) {
 	number := 0
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
-		line = strings.TrimLeft(line, "\ufeff \t")
+		line = strings.TrimLeft(line, textfile.ByteOrderMark+" \t")
 		if line == "" || line[0] == '#' {
 			continue
 		}

@@ -1,7 +1,6 @@
 package zookeeper
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/magiconair/properties"
+
+	"holt/raftfsm/textfile"
 )
 
 // maxConfigBytes limits the size of a zoo.cfg.
@@ -33,19 +34,20 @@ func readZooConfig(path string) (*zooConfig, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
-	switch {
-	case err != nil:
+	contents, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
+	if err != nil {
 		return nil, err
-	case len(text) > maxConfigBytes || bytes.IndexByte(text, 0) >= 0:
+	}
+	text, err := textfile.Decode(contents)
+	if err != nil || len(contents) > maxConfigBytes || strings.ContainsRune(text, 0) {
 		return nil, fmt.Errorf("%s is neither a data directory nor a zoo.cfg in UTF-8 or Latin-1 of at most %d bytes", path, maxConfigBytes)
 	}
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	if !utf8.Valid(text) {
+	if !utf8.ValidString(text) {
 		loader.Encoding = properties.ISO_8859_1
 	}
-	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) // The library does not continue a line that ends in CRLF.
-	parsed, err := loader.LoadBytes(bytes.TrimPrefix(text, []byte("\ufeff")))
+	text = strings.ReplaceAll(text, "\r\n", "\n") // The library does not continue a line that ends in CRLF.
+	parsed, err := loader.LoadBytes([]byte(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

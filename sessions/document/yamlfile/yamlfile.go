@@ -39,12 +39,16 @@ var ErrTooManyValues = errors.New("the file has too many values")
 const SplitDocuments = "split the file and apply each document separately, such as each Spring profile to its own path"
 
 // versionDirective matches the start of a file that declares YAML 1.2, which the library parses but does not admit.
-var versionDirective = regexp.MustCompile(`^((?:\s|#.*\n)*)%YAML 1\.2`)
+var versionDirective = regexp.MustCompile(`^((?:\s|#[^\r\n]*[\r\n])*)%YAML 1\.2`)
 
 // Parse returns the top node of the only document in a file, or nil if the file is empty. With onlyJSON, a mistake in
 // JSON is reported even if the result would be valid YAML. JSON may have comments and trailing commas.
 func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
-	return parse(textfile.Decode(contents), onlyJSON, maxValues, nil)
+	text, err := textfile.Decode(contents)
+	if err != nil {
+		return nil, err
+	}
+	return parse(text, onlyJSON, maxValues, nil)
 }
 
 // The samples of ParseSampling double in size from the first number of values to the second.
@@ -63,7 +67,10 @@ const (
 // is large, it first passes growing beginnings of the document to check. If check rejects two with the same error, the
 // cut is not the cause, and that error is returned.
 func ParseSampling(contents []byte, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
-	text := textfile.Decode(contents)
+	text, err := textfile.Decode(contents)
+	if err != nil {
+		return nil, err
+	}
 	if len(text) > maxUnsampledBytes {
 		runtime.GC() // The next copy of the text can then reuse the memory of contents.
 	}
@@ -93,7 +100,7 @@ func asJSON(text string) (string, error) {
 const minCommentLimit = 1_000_000
 
 func parse(text string, onlyJSON bool, maxValues int, check func(top *yaml.Node) error) (*yaml.Node, error) {
-	text, jsonErr := asJSON(strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x1a"))
+	text, jsonErr := asJSON(strings.TrimRight(text, "\x1a"))
 	for i, r := range text { // The library reports these without a line.
 		if r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd") || jsonErr != nil && r != '\n' && isForbidden(r) {
 			return nil, &Error{1 + strings.Count(text[:i], "\n"), "the line is not UTF-8 text, or has a control character"}
@@ -167,9 +174,9 @@ const (
 const lineBreaks = "\n\r\u0085\u2028\u2029"
 
 // tagDirective matches a line that looks like a %TAG directive, and captures its name and its prefix.
-var tagDirective = regexp.MustCompile("(?:^\ufeff?|[" + lineBreaks + `])%(TAG)[ \t]+[!-~]+[ \t]+([!-~]+)`)
+var tagDirective = regexp.MustCompile("(?:^|[" + lineBreaks + `])%(TAG)[ \t]+[!-~]+[ \t]+([!-~]+)`)
 
-// CheckDirectives returns an Error if the %TAG directives in a UTF-8 text would make it too costly to parse as YAML.
+// CheckDirectives returns an Error if the %TAG directives in a result of textfile.Decode would make it too costly to parse as YAML.
 func CheckDirectives(text string) error {
 	if !strings.Contains(text, "%TAG") {
 		return nil

@@ -2,9 +2,13 @@ package jwt
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"holt/raftfsm/textfile/textfiletest"
 )
 
 const exampleFile = `# The company's provider
@@ -19,12 +23,12 @@ const exampleJSON = "[\n\t{\n\t\t\"issuer\": \"https:\\/\\/sso.example\",\n\t\t\
 
 func TestEquivalentIssuersFilesParseToTheSameConfig(t *testing.T) {
 	want := issuerConfig{source: keySource{issuer: "https://sso.example", ca: "/etc/holt/ca.pem"}, audiences: []string{"holt"}, userClaim: "sub", prefix: "sso:"}
-	utf16 := "\xff\xfe" + strings.Join(strings.Split(exampleFile, ""), "\x00") + "\x00"
-	for _, text := range []string{
-		exampleFile, exampleJSON, utf16, "\ufeff" + exampleFile, "\ufeff" + exampleJSON, strings.ReplaceAll(exampleFile, "\n", "\r\n"),
+	texts := slices.AppendSeq([]string{
+		exampleJSON, "\ufeff" + exampleJSON,
 		"---\n" + exampleFile + "---\n", strings.Replace(exampleFile, "[holt]", "holt", 1),
 		strings.Replace(exampleFile, "audiences: [holt]", "<<: {audiences: [holt]}", 1),
-	} {
+	}, maps.Values(textfiletest.Forms(exampleFile)))
+	for _, text := range texts {
 		if got, err := parseIssuers([]byte(text), "/etc/holt"); err != nil || len(got) != 1 || !got[0].equal(&want) {
 			t.Errorf("parseIssuers(%q) = %+v, %v; want %+v", text, got, err, want)
 		}
@@ -38,6 +42,7 @@ func TestInvalidIssuersFilesAreRejectedWithTheReason(t *testing.T) {
 	}
 	for _, c := range []struct{ text, want string }{
 		{"# nothing\n", "write []"},
+		{"\xff\xfe#\x00\x00\xdc", "surrogate"},
 		{"%TAG ! " + strings.Repeat("x", 129) + "\n---\n" + exampleFile, "a prefix of at most 128 bytes"},
 		{"issuers: []", "line 1: the file must be a list"},
 		{"- https://sso.example", "line 1: an entry must have"},
@@ -86,6 +91,20 @@ func TestOnlyPublicSigningKeysAreUsed(t *testing.T) {
 	}
 	if _, err := parseKeys([]byte(`{"keys":[` + strings.Repeat(exampleKey+"},", MaxKeys) + exampleKey + `}]}`)); err == nil {
 		t.Errorf("parseKeys() accepted %d keys, want an error", MaxKeys+1)
+	}
+}
+
+func TestKeySetsAndTokenFilesAreReadInCommonEncodings(t *testing.T) {
+	for name, contents := range textfiletest.Forms(`{"keys":[` + "\n" + exampleKey + "}]}\n") {
+		if keys, err := parseKeys([]byte(contents)); len(keys) != 1 {
+			t.Errorf("%s: parseKeys() = %v, %v; want one key", name, keys, err)
+		}
+	}
+	for name, contents := range textfiletest.Forms("token\n") {
+		source := keySource{tokenFile: textfiletest.Write(t, contents)}
+		if got, err := source.bearerToken(); got != "token" {
+			t.Errorf(`%s: bearerToken() = %q, %v; want "token"`, name, got, err)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package jwt
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/rsa"
 	"encoding/json"
@@ -13,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"holt/raftfsm/textfile"
 )
 
 // Limits of a key set.
@@ -39,12 +40,16 @@ func (k *key) equal(o *key) bool {
 }
 
 // parseKeys returns the usable keys of a JSON Web Key Set. It ignores the others, as RFC 7517, section 5, recommends.
-func parseKeys(text []byte) (keys []*key, err error) {
+func parseKeys(contents []byte) (keys []*key, err error) {
+	text, err := textfile.Decode(contents)
+	if err != nil {
+		return nil, err
+	}
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte(bom)), &set); err != nil {
-		return nil, fmt.Errorf("the key set is not a JWKS in UTF-8: %w", err)
+	if err := json.Unmarshal([]byte(text), &set); err != nil {
+		return nil, fmt.Errorf("the key set is not a JWKS: %w", err)
 	}
 	if set.Keys == nil {
 		return nil, errors.New(`the key set is not a JWKS: it has no list "keys"`)

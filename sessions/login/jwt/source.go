@@ -103,12 +103,13 @@ func (s keySource) bearerToken() (string, error) {
 	if s.tokenFile == "" {
 		return "", nil
 	}
-	text, err := readFile(s.tokenFile)
+	contents, err := readFile(s.tokenFile)
 	if err != nil {
 		return "", fmt.Errorf("token_file: %w", err)
 	}
-	token := strings.TrimSpace(strings.TrimPrefix(string(text), bom))
-	if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	text, err := textfile.Decode(contents)
+	token := strings.TrimSpace(text)
+	if err != nil || token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return "", fmt.Errorf("token_file: %s must contain one token in ASCII, and nothing else", s.tokenFile)
 	}
 	return token, nil

@@ -55,7 +55,11 @@ func lineError(line int, format string, args ...any) error {
 
 // parseJAAS returns the modules of each section.
 func parseJAAS(file []byte) (map[string][]jaasModule, error) {
-	p := jaasParser{rest: lineEnds.Replace(textfile.Decode(file)), line: 1}
+	text, err := textfile.Decode(file)
+	if err != nil {
+		return nil, err
+	}
+	p := jaasParser{rest: lineEnds.Replace(text), line: 1}
 	if strings.ContainsRune(p.rest, 0) {
 		return nil, errors.New("the file is not text, or is UTF-16 without a byte-order mark; save it as UTF-8")
 	}
@@ -75,7 +79,6 @@ func parseJAAS(file []byte) (map[string][]jaasModule, error) {
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 const (
-	byteOrderMark = '\ufeff'
 	// These characters end a word that is not quoted. So does a space.
 	nameDelimiters  = `{};="'/#,`
 	valueDelimiters = `{};"'`
@@ -233,5 +236,5 @@ func (p *jaasParser) skipSpace() {
 
 // isSpace reports whether r separates words. It includes the invisible characters that editors and web pages add.
 func isSpace(r rune) bool {
-	return r <= ' ' || unicode.IsSpace(r) || r == byteOrderMark || r == '\u200b'
+	return r <= ' ' || unicode.IsSpace(r) || string(r) == textfile.ByteOrderMark || r == '\u200b'
 }

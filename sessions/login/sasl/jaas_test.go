@@ -8,9 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
+
+	"holt/raftfsm/textfile/textfiletest"
 )
 
 const (
@@ -27,14 +28,6 @@ func writeFile(t testing.TB, path, content string) string {
 	return path
 }
 
-func encodeUTF16(text string, order binary.AppendByteOrder) string {
-	var b []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
-		b = order.AppendUint16(b, unit)
-	}
-	return string(b)
-}
-
 // equivalentJAAS holds other ways to write plainJAAS.
 var equivalentJAAS = map[string]string{
 	"plain":              plainJAAS,
@@ -42,8 +35,8 @@ var equivalentJAAS = map[string]string{
 	"CRLF":               strings.ReplaceAll(plainJAAS, "\n", "\r\n"),
 	"CR":                 strings.ReplaceAll("// users\n"+plainJAAS, "\n", "\r"),
 	"byte-order mark":    "\ufeff" + plainJAAS,
-	"UTF-16LE":           encodeUTF16("\ufeff"+plainJAAS, binary.LittleEndian),
-	"UTF-16BE":           encodeUTF16("\ufeff"+plainJAAS, binary.BigEndian),
+	"UTF-16LE":           textfiletest.UTF16(binary.LittleEndian, "\ufeff"+plainJAAS),
+	"UTF-16BE":           textfiletest.UTF16(binary.BigEndian, "\ufeff"+plainJAAS),
 	"no-break spaces":    strings.ReplaceAll(plainJAAS, "  ", "\u00a0\u00a0"),
 	"single quotes":      strings.ReplaceAll(plainJAAS, `"`, "'"),
 	"spaces around =":    strings.ReplaceAll(plainJAAS, "=", "\t= "),
@@ -119,7 +112,8 @@ func TestErrorsInAJAASFileAreExplainedWithoutRevealingPasswords(t *testing.T) {
 		{edit(`user_kafka`, `"user_a\nb"`), "line 3: the name is not valid"},
 		{edit("user_ann", "/* user_ann"), "line 4: the comment that begins here"},
 		{"/*\n*/ // \r\n" + edit("};", "}; }"), "line 7: expected the name of a section"},
-		{encodeUTF16(plainJAAS, binary.LittleEndian), "UTF-16 without a byte-order mark"},
+		{textfiletest.UTF16(binary.LittleEndian, plainJAAS), "UTF-16 without a byte-order mark"},
+		{equivalentJAAS["UTF-16LE"] + "a", "middle of a character"},
 		{`Server { ` + digestModule + ` username="kafka" password="hunter2"; };`, "line 1: the module is not a Krb5LoginModule, and defines no users"},
 		{edit(`"hunter2"`, `hunter2/*old*/`), "line 3: a value is followed by a comment"},
 		{edit(`hunter2`, "hunter\\\n2"), "line 3: a quoted string has no closing quote"},

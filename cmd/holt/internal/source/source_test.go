@@ -1,15 +1,14 @@
 package source
 
 import (
-	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
+	"holt/raftfsm/textfile/textfiletest"
 	"holt/raftfsm/znode"
 	"holt/sessions/document"
 )
@@ -28,17 +27,6 @@ func describe(tree *document.Tree, err error) string {
 		}
 	}
 	return strings.Join(all, " ")
-}
-
-// encodings returns text in the forms that Windows tools save.
-func encodings(text string) map[string]string {
-	crlf := strings.ReplaceAll(text, "\n", "\r\n")
-	var little, big []byte
-	for _, unit := range utf16.Encode([]rune("\ufeff" + crlf)) {
-		little = binary.LittleEndian.AppendUint16(little, unit)
-		big = binary.BigEndian.AppendUint16(big, unit)
-	}
-	return map[string]string{"plain": text, "BOM": "\ufeff" + text, "CRLF": crlf, "UTF-16LE": string(little), "UTF-16BE": string(big)}
 }
 
 // Parse turns YAML and JSON documents into the expected znodes. The result is the same for UTF-8 with or without a byte
@@ -63,7 +51,7 @@ func TestParseConvertsDocumentsToZnodesInEveryEncoding(t *testing.T) {
 		{"Helm", "---\ntag: \"\"\nnotes:\n  shop.io/tier: web\nhosts:\n- path: /\n  port: 80\nscript: |\n  echo {{ .Name }}\n  exit\n",
 			"/tag= /notes /notes/shop.io /notes/shop.io/tier=web /hosts=[{\"path\":\"/\",\"port\":80}] /script=echo {{ .Name }}\nexit\n"},
 	} {
-		for encoding, text := range encodings(tt.text) {
+		for encoding, text := range textfiletest.Forms(tt.text) {
 			if got := describe(Parse(strings.NewReader(text), "f", znode.Root, document.Options{})); got != tt.want {
 				t.Errorf("%s, %s: got %q, want %q", tt.name, encoding, got, tt.want)
 			}
@@ -143,7 +131,7 @@ dir=C:\\
 flag
 end=1\`
 	const want = "/db.url=jdbc:h2:${db.url}#x /a b:c=null /hosts[0]=one, #two /long=é😀\\uD83D\t\"é\" /dir=C:\\ /flag= /end=1"
-	files := encodings(text)
+	files := textfiletest.Forms(text)
 	files["Latin-1"] = strings.ReplaceAll(text, "é", "\xe9")
 	for encoding, text := range files {
 		if got := describe(Parse(strings.NewReader(text), "f.properties", znode.Root, document.Options{})); got != want {
@@ -222,5 +210,18 @@ func TestReadMountedConfigMap(t *testing.T) {
 			t.Errorf("Read() with a link to %s = %v, want %q", target, err, want)
 		}
 		must(os.Remove(link))
+	}
+}
+
+func TestDamagedTextIsNotReplacedSilently(t *testing.T) {
+	for _, c := range []struct{ name, contents, want string }{
+		{"a.yaml", "\ufeffa: caf\xe9", "not UTF-8"},
+		{"a.yaml", "\xff\xfea\x00:\x00 \x001\x002", "middle of a character"},
+		{"a.properties", "\xff\xfea\x00=\x001\x002", "middle of a character"},
+		{"a.properties", "\ufeffa=caf\xe9", "/a=café"},
+	} {
+		if got := describe(Parse(strings.NewReader(c.contents), c.name, znode.Root, document.Options{})); !strings.Contains(got, c.want) {
+			t.Errorf("Parse(%q) as %s gives %q, want a result that contains %q", c.contents, c.name, got, c.want)
+		}
 	}
 }
