@@ -248,7 +248,7 @@ linters:
         backup:
           list-mode: strict
           files: ["**/cmd/holt/backup/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/shellwords,
+          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/certs, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/shellwords,
             holt/raftfsm/znode, filippo.io/age, github.com/minio/minio-go/v7, github.com/moby/sys/mountinfo, gopkg.in/ini.v1]
         member: # wires the packages of a server together, independently of the command line
           list-mode: strict

@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"crypto/md5"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/raftfsm/certs"
 	"holt/raftfsm/textfile/textfiletest"
 )
 
@@ -224,6 +226,46 @@ func TestAWSFilesAreReadInCommonEncodings(t *testing.T) {
 		t.Setenv("AWS_PROFILE", "")
 		if profile, err := readProfile(); err != nil || profile["region"] != "north" || profile["aws_secret_access_key"] != "sécret" {
 			t.Errorf("%s: readProfile() = %v, %v; want the region north and the secret sécret", name, profile, err)
+		}
+	}
+}
+
+func newCAText(t *testing.T) string {
+	t.Helper()
+	ca, err := certs.NewAuthority("CA", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, _, err := ca.PEM()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(cert)
+}
+
+func TestACABundleIsReadInCommonEncodings(t *testing.T) {
+	bundle := newCAText(t) + newCAText(t)
+	want := x509.NewCertPool()
+	want.AppendCertsFromPEM([]byte(bundle))
+	for name, contents := range textfiletest.Forms(bundle) {
+		if got, err := readCABundle(textfiletest.Write(t, contents)); err != nil || !got.Equal(want) {
+			t.Errorf("%s: readCABundle() returned the error %v or other certificates, want both CAs", name, err)
+		}
+	}
+}
+
+// A certificate that was skipped would cause a TLS error only later, and an empty file must not select the system's CAs.
+func TestADamagedCABundleIsRejected(t *testing.T) {
+	intact, other := newCAText(t), newCAText(t)
+	for name, contents := range map[string]string{
+		"truncated":      intact + other[:len(other)/2],
+		"invalid base64": strings.Replace(other, "\nMI", "\n!I", 1) + intact,
+		"invalid DER":    intact + strings.Replace(other, "\nMI", "\nAA", 1),
+		"empty":          "",
+	} {
+		path := textfiletest.Write(t, contents)
+		if _, err := readCABundle(path); err == nil || !strings.Contains(err.Error(), "AWS_CA_BUNDLE: "+path) {
+			t.Errorf("%s: readCABundle() = %v, want an error that names the variable and the file", name, err)
 		}
 	}
 }
