@@ -29,6 +29,7 @@ func TestImportAndItsDryRunAgreeOnFileVariants(t *testing.T) {
 		"indented JSON":         {"{\n  \"path\": \"/a\"\n}\n", "line 1: it ends in the middle: write each znode on one line"},
 		"a list":                {"[\n" + root + "]", "jq -c"},
 		"UTF-16":                {utf16, "UTF-16"},
+		"CR":                    {strings.ReplaceAll(root+b, "\n", "\r"), "end each line with a newline"},
 		"an export of etcd":     {`{"header":{"revision":3},"kvs":[{"key":"L2E=","value":"MQ=="}],"count":1}`, "expected one znode per line"},
 		"an export of Consul":   {"[\n\t{\n\t\t\"key\": \"a\"\n\t}\n]\n", "write each znode on one line with path, mode and data"},
 		"a dump":                {`{"a":{"b":"two"}}`, "expected one znode per line"},

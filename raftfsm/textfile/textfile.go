@@ -3,6 +3,7 @@
 package textfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	return contents, err
 }
 
-// ReadText is like Read, but decodes the contents. It ignores an odd last byte in UTF-16, which is what a tool leaves when it
+// ReadText is like Read, but decodes the contents. It ignores an odd last byte in UTF-16, which results when a tool
 // adds or removes the final newline as a single byte.
 func ReadText(path string, limit int64) (string, error) {
 	contents, err := Read(path, limit)
@@ -59,11 +60,11 @@ func ReadText(path string, limit int64) (string, error) {
 //
 // If UTF-16 has an odd last byte, Decode returns the text before that byte and an error. It fails for no other reason.
 func Decode(contents []byte) (string, error) {
-	raw := string(contents)
-	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), raw) // The decoders replace invalid input and never fail.
-	converted := !strings.HasSuffix(raw, text)
-	text = strings.TrimLeft(text, ByteOrderMark) // iconv keeps the mark of its input after the one that it adds.
-	if converted && len(raw)%2 != 0 {
+	// The decoders never fail. transform.String would need more memory, because it grows its buffer in steps.
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), contents)
+	text := strings.TrimLeft(string(decoded), ByteOrderMark) // iconv keeps the mark of its input after the one that it adds.
+	wasUTF16 := !bytes.HasSuffix(contents, decoded)
+	if wasUTF16 && len(contents)%2 != 0 {
 		return strings.TrimSuffix(text, "\ufffd"), errTruncated
 	}
 	return text, nil
