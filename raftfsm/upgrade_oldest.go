@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"holt/raftfsm/command"
+	"holt/raftfsm/peer"
 )
 
 // A member replays a log of any cluster version, but serves no client below Config.OldestVersion. An older cluster is
@@ -18,10 +19,12 @@ var ErrOldCluster = errors.New("this release cannot serve at the cluster's versi
 // hasOldRules reports whether this member must not serve its state. Until the log has been replayed, that says nothing about the cluster.
 func (n *Node) hasOldRules() bool { return n.ClusterVersion() < n.cfg.OldestVersion }
 
-// refuseOldCluster stops this member.
+// refuseOldCluster stops this member, and returns once it has been closed.
 func (n *Node) refuseOldCluster(reason string) error {
-	stopMember(n.log, n.cfg.Fatal, fmt.Errorf("%w, which is below %d, because %s; stop all members, and then start them with this release "+
-		"and without HOLT_UPGRADE=manual", ErrOldCluster, n.cfg.OldestVersion, reason))
+	n.refuseOnce.Do(func() {
+		stopMember(n.log, n.cfg.Fatal, fmt.Errorf("%w, which is below %d, because %s; stop all members, and then start them with this release "+
+			"and without HOLT_UPGRADE=manual", ErrOldCluster, n.cfg.OldestVersion, reason))
+	})
 	<-n.stop
 	return command.ErrShuttingDown
 }
@@ -33,16 +36,63 @@ func (n *Node) raisingCommands(term uint64) ([][]byte, error) {
 		return nil, err
 	}
 	reports := n.Reports(n.ctx)
-	for name, r := range reports {
+	var reported, able []server
+	for _, s := range n.servers() {
+		r, ok := reports[s.Name]
+		if !ok {
+			continue
+		}
 		if r.HoldsUpgrade {
-			return nil, n.refuseOldCluster("member " + name + " holds it there")
+			return nil, n.stopHeldCluster(s.Name)
+		}
+		reported = append(reported, s)
+		if r.LogVersion >= n.cfg.LogVersion {
+			able = append(able, s)
 		}
 	}
-	able := slices.DeleteFunc(n.servers(), func(s server) bool { return reports[s.Name].LogVersion < n.cfg.LogVersion })
-	if !n.hasQuorum(able) {
-		return nil, errors.New("no quorum has reported that it supports the newest version")
+	switch {
+	case n.hasQuorum(able):
+		return n.commandsToRaise(term, command.RulesOf(n.cfg.LogVersion), able)
+	case n.hasQuorum(reported):
+		return nil, n.refuseOldCluster("no quorum runs this release")
+	default:
+		return nil, errors.New("no quorum has reported which versions it supports")
 	}
-	return n.commandsToRaise(term, command.RulesOf(n.cfg.LogVersion), able)
+}
+
+// stopHeldCluster stops the other members and then this one, which is the leader. Only a leader knows that the log ends at an old
+// version. If it stopped alone, the last members would wait for a quorum, or raise the version once the holder had stopped.
+func (n *Node) stopHeldCluster(holder string) error {
+	ctx, cancel := context.WithTimeout(n.ctx, reportTimeout)
+	defer cancel()
+	askEach(n.others(), func(s server) ([]byte, error) {
+		conn, err := n.calls.Get(ctx, s.target())
+		if err != nil {
+			return nil, err
+		}
+		return conn.Call(ctx, kindHeld, []byte(holder))
+	})
+	return n.refuseHeldCluster(holder)
+}
+
+// onHeld handles a leader's stopHeldCluster. A late call has no effect once this member has applied a raise.
+func (n *Node) onHeld(_ context.Context, _ peer.Peer, _ byte, holder []byte) ([]byte, error) {
+	if !n.hasOldRules() {
+		return nil, nil
+	}
+	return nil, n.refuseHeldCluster(string(holder))
+}
+
+// refuseUnraisedCluster stops this member after it has caught up to an old version.
+func (n *Node) refuseUnraisedCluster() error {
+	if n.cfg.HoldUpgrade {
+		return n.refuseHeldCluster(n.cfg.Name)
+	}
+	return n.refuseOldCluster("its leader has not raised it")
+}
+
+func (n *Node) refuseHeldCluster(holder string) error {
+	return n.refuseOldCluster("member " + holder + " holds it there")
 }
 
 // hasQuorum reports whether the members include a quorum of the voters.
