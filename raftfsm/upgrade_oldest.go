@@ -101,8 +101,9 @@ func (n *Node) hasQuorum(members []server) bool {
 }
 
 // watchForOldQuorum stops this member if a quorum runs an old release. It may never catch up with those members, and as their leader
-// it may never commit an entry.
+// it may never commit an entry. Fewer old members only cause a warning, because the others may already have raised the version.
 func (n *Node) watchForOldQuorum() {
+	warned := make(map[string]bool)
 	for n.sleep(reportTimeout) && n.hasOldRules() {
 		reports := n.Reports(n.ctx)
 		old := slices.DeleteFunc(n.servers(), func(s server) bool {
@@ -111,6 +112,14 @@ func (n *Node) watchForOldQuorum() {
 		})
 		if n.hasQuorum(old) {
 			_ = n.refuseOldCluster("a quorum runs an old release")
+			return
+		}
+		for _, s := range old {
+			if !warned[s.Name] {
+				warned[s.Name] = true
+				n.log.Warn("a member runs an old release, which cannot form a quorum with this one; stop it, and start it with this release",
+					"peer", s.Name)
+			}
 		}
 	}
 }

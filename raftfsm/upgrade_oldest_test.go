@@ -12,6 +12,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // withOldCluster runs a test on the running members of an old version, which have stored /a.
@@ -97,6 +98,7 @@ func TestAForgottenMemberOfAnOldReleaseStops(t *testing.T) {
 
 // All members crash at each step of the raise. They then start again, with or without the member that led.
 func TestAnOldClusterSurvivesACrashAroundTheRaise(t *testing.T) {
+	tier.Slow(t)
 	steps := []struct {
 		name            string
 		stored, applied int // the numbers of members that have stored and applied the raise
@@ -173,6 +175,20 @@ func TestAMemberStopsIfItsQuorumNeedsAnOldRelease(t *testing.T) {
 			wantLogVersion(t, c, 12)
 		})
 	}
+}
+
+// A member that elects no leader with a member of an old release names that member, and serves once the third has this release.
+func TestAMemberWithoutALeaderWarnsOfAnOldRelease(t *testing.T) {
+	withStoppedOldCluster(t, 7, func(t *testing.T, c *raftfsmtest.Cluster, plan *upgradePlan) {
+		c.BlockVoteRequests(0)
+		c.BlockVoteRequests(1)
+		plan.start(c, command.LogVersion, 0)
+		plan.start(c, 7, 1)
+		c.Eventually("the warning", func() bool { return c.Logged(`start it with this release" node=m0 peer=m1`) })
+		plan.start(c, command.LogVersion, 2)
+		awaitFatal(c, 1, raftfsm.ErrTooOld)
+		wantOldData(t, c, command.LogVersion)
+	})
 }
 
 // A hold stops every member of an old cluster, with the name of a member that has it. None is left waiting for a quorum, and the
