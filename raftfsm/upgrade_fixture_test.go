@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -170,6 +171,56 @@ func checkUpgradedFixture(t *testing.T, folder string, zxid znode.Zxid) {
 	}
 }
 
+// releasedFolders has one data directory for each format that a release has stored.
+var releasedFolders = []string{
+	folder83e1a06, folderE026988, folder4e91114, folderCf2d33a, folderAc98da44, folder59831657, folderC4638f5e, folder847ac40e,
+}
+
+// A data directory of each release is recovered, and then serves its persistent znodes at the newest version. The release's backup
+// restores them after a change.
+func TestOldDirectoriesAreRecoveredAndOldBackupsAreRestored(t *testing.T) {
+	tier.Slow(t)
+	for _, folder := range releasedFolders {
+		t.Run(filepath.Base(folder), func(t *testing.T) {
+			dir, encoded := unpackFixture(t, folder)
+			backup, err := znode.DecodeState(bytes.NewReader(encoded))
+			if err != nil {
+				t.Fatal(err)
+			}
+			recovery, err := raftfsm.OpenRecovery(raftfsm.RecoverConfig{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatalf("OpenRecovery() = %v, want nil", err)
+			}
+			if err := errors.Join(recovery.Run(), recovery.Close()); err != nil {
+				t.Fatalf("the recovery failed: %v", err)
+			}
+			n, f := startFixture(t, dir, raftfsm.Config{})
+			defer f.Close()
+			defer n.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			wantBackup := func(after string) {
+				t.Helper()
+				s, err := n.Linearizable(ctx)
+				if err != nil {
+					t.Fatalf("after %s, Linearizable() = %v, want nil", after, err)
+				}
+				if got, want := persistentValues(s), persistentValues(backup); !maps.Equal(got, want) || s.Rules != znode.NewestRules {
+					t.Errorf("after %s, the rules are %d and the values %.40q, want %d and %.40q", after, s.Rules, got, znode.NewestRules, want)
+				}
+			}
+			wantBackup("the recovery")
+			if _, err := n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/new"), "x")}}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := n.Restore(ctx, backup, true); err != nil {
+				t.Fatalf("Restore() = %v, want nil", err)
+			}
+			wantBackup("the restore")
+		})
+	}
+}
+
 // The term and the candidate of the last vote are still readable in data directories that earlier releases wrote.
 func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
@@ -183,7 +234,7 @@ func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
 	}
 }
 
-// The encoding of version 1 is unchanged, byte for byte, so that members that are not yet upgraded can read it.
+// The encoding of version 1 is unchanged, byte for byte.
 func TestVersionOneDataIsReencodedIdentically(t *testing.T) {
 	dir, state := unpackFixture(t, folderV1)
 	f := openFixture(t, dir)
@@ -242,4 +293,15 @@ func encodedState(t *testing.T, s *znode.State) []byte {
 		t.Fatal(err)
 	}
 	return b.Bytes()
+}
+
+// persistentValues returns the values of the persistent znodes by their paths.
+func persistentValues(s *znode.State) map[string]string {
+	values := make(map[string]string)
+	for n := range s.Tree.All() {
+		if n.Mode() == znode.Persistent {
+			values[n.Path().String()] = n.Data()
+		}
+	}
+	return values
 }
