@@ -37,7 +37,8 @@ func newForwardingNode(t *testing.T) (n *Node, frames chan []byte) {
 	}
 	_, n = newTestOutbox()
 	n.ctx = t.Context()
-	n.writes = peer.NewPool(mux("follower"), peer.PoolConfig{})
+	n.mux = mux("follower")
+	n.writes = peer.NewPool(n.mux, peer.PoolConfig{})
 	t.Cleanup(func() { n.writes.Close() })
 	return n, frames
 }

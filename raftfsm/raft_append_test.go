@@ -2,8 +2,10 @@ package raftfsm
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -85,4 +87,17 @@ func TestAcknowledgmentsOfAnEarlierTermAreForgotten(t *testing.T) {
 	if got := n.followers.acknowledged(server{Name: "m1"}, 4); got != 10 {
 		t.Errorf("acknowledged() = %d in the later term, want 10", got)
 	}
+}
+
+// A member of version 7 or earlier has no call for appends. They must reach it on the library's transport, because only the entry
+// that raises the version stops it from serving stale reads.
+func TestAnAppendUsesTheLibrarysTransportIfAMemberLacksTheCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := newForwardingNode(t) // Its peer knows only kindForward.
+		n.cfg.RPCTimeout = time.Second
+		f := &follower{node: n, id: "leader", at: "leader:7", ctx: t.Context()}
+		if err := f.appendOnLine(sampleAppend(), new(raft.AppendEntriesResponse)); !errors.Is(err, errNoLine) {
+			t.Errorf("appendOnLine() = %v, want %v", err, errNoLine)
+		}
+	})
 }
