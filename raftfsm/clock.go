@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holt/raftfsm/command"
+	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"
 )
 
@@ -27,9 +28,22 @@ const (
 	earliestPlausibleTime = 1_735_689_600_000
 )
 
+// clockMember is what a clusterClock needs from its member.
+type clockMember interface {
+	servers() []server
+	askReport(ctx context.Context, to peer.Target) (Report, error)
+	leads() bool
+	leadsWithCurrentState() (term uint64, leads bool)
+	proposeLogCommand(term uint64, commands ...[]byte) (index uint64, err error)
+}
+
 // clusterClock is a member's estimate of the cluster's time. An offset is a time minus the member's uptime, which is
 // monotonic. It therefore stays valid when the member's wall clock jumps.
 type clusterClock struct {
+	environment
+	member  clockMember
+	started time.Time
+
 	offset   atomic.Int64
 	compared atomic.Bool   // a quorum has reported its clocks at least once
 	agreed   atomic.Bool   // the clocks of a quorum have agreed at least once
@@ -37,6 +51,16 @@ type clusterClock struct {
 
 	checking chan struct{} // a semaphore that serializes checkTime
 	checked  atomic.Int64  // the offset of the wall clock at the last completed check
+}
+
+func (c *clusterClock) init(env environment, member clockMember, started time.Time) {
+	c.environment = env
+	c.member = member
+	c.started = started
+	c.offset.Store(c.cfg.Now().UnixMilli())
+	c.checked.Store(c.offset.Load())
+	c.checking = make(chan struct{}, 1)
+	c.checkNow = make(chan struct{}, 1)
 }
 
 // clockReading is the result of asking the voters for their clocks.
@@ -47,15 +71,17 @@ type clockReading struct {
 	quorum bool
 }
 
-func (n *Node) uptime() int64 { return time.Since(n.started).Milliseconds() }
+func (c *clusterClock) uptime() int64 { return time.Since(c.started).Milliseconds() }
 
 // wallOffset returns the offset of this member's wall clock.
-func (n *Node) wallOffset() int64 { return n.cfg.Now().UnixMilli() - n.uptime() }
+func (c *clusterClock) wallOffset() int64 { return c.cfg.Now().UnixMilli() - c.uptime() }
 
 // Now returns the cluster's time, with which this member stamps log entries when it leads. That is its own wall clock,
 // unless the clock disagrees with those of the other voters or has just jumped. Now does not block.
-func (n *Node) Now() time.Time {
-	own, estimate := n.cfg.Now(), n.clock.offset.Load()+n.uptime()
+func (n *Node) Now() time.Time { return n.clock.now() }
+
+func (c *clusterClock) now() time.Time {
+	own, estimate := c.cfg.Now(), c.offset.Load()+c.uptime()
 	if clocksAgree(own.UnixMilli(), estimate) {
 		return own
 	}
@@ -66,19 +92,19 @@ func clocksAgree(a, b int64) bool { return max(a-b, b-a) <= clockTolerance }
 
 // askClocks returns the sorted offsets of the voters that report their clocks within a heartbeat timeout, and the size of
 // a quorum. It stops waiting once a quorum agrees with own, the offset of this member.
-func (n *Node) askClocks(own int64) (offsets []int64, quorum int) {
-	voters := slices.DeleteFunc(slices.Clone(n.servers()), func(s server) bool { return !s.Voter })
+func (c *clusterClock) askClocks(own int64) (offsets []int64, quorum int) {
+	voters := slices.DeleteFunc(slices.Clone(c.member.servers()), func(s server) bool { return !s.Voter })
 	quorum = len(voters)/2 + 1
-	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.Heartbeat)
+	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Heartbeat)
 	defer cancel()
 	var agreeing atomic.Int64
 	responses := askEach(voters, func(s server) (*int64, error) {
 		offset := own
-		if s.Name != n.cfg.Name {
-			asked := n.uptime()
-			r, err := n.askReport(ctx, s.target())
-			took := n.uptime() - asked
-			if err != nil || r.Clock == 0 || took > n.cfg.Heartbeat.Milliseconds() {
+		if s.Name != c.cfg.Name {
+			asked := c.uptime()
+			r, err := c.member.askReport(ctx, s.target())
+			took := c.uptime() - asked
+			if err != nil || r.Clock == 0 || took > c.cfg.Heartbeat.Milliseconds() {
 				return nil, err
 			}
 			offset = r.Clock - asked - took/2
@@ -99,23 +125,23 @@ func (n *Node) askClocks(own int64) (offsets []int64, quorum int) {
 
 // readClocks estimates the cluster's time. If the clocks of a quorum are right, the right time lies between the two
 // bounds that it derives, whichever voters are silent. The estimate changes only as far as those bounds require.
-func (n *Node) readClocks() clockReading {
-	own := n.wallOffset()
-	offsets, quorum := n.askClocks(own)
-	estimate := n.clock.offset.Load()
-	if !n.clock.compared.Load() || clocksAgree(own, estimate) {
+func (c *clusterClock) readClocks() clockReading {
+	own := c.wallOffset()
+	offsets, quorum := c.askClocks(own)
+	estimate := c.offset.Load()
+	if !c.compared.Load() || clocksAgree(own, estimate) {
 		estimate = own
 	}
 	if len(offsets) < quorum {
 		return clockReading{offset: estimate}
 	}
-	n.clock.compared.Store(true)
+	c.compared.Store(true)
 	earliest, latest := offsets[len(offsets)-quorum], offsets[quorum-1]
 	switch {
 	case clocksAgree(earliest, latest):
-		n.clock.agreed.Store(true)
-	case n.clock.agreed.Load(): // The estimate dates from that agreement.
-	case n.stateIsAheadOf(earliest):
+		c.agreed.Store(true)
+	case c.agreed.Load(): // The estimate dates from that agreement.
+	case c.stateIsAheadOf(earliest):
 		estimate = latest
 	default:
 		estimate = earliest // A time that is too early expires nothing.
@@ -124,78 +150,78 @@ func (n *Node) readClocks() clockReading {
 }
 
 // stateIsAheadOf reports whether the state's time is too far ahead of a clock to wait for it.
-func (n *Node) stateIsAheadOf(offset int64) bool {
-	return n.progress.latest.Load().state.Time > offset+n.uptime()+znode.MaxTimeLead
+func (c *clusterClock) stateIsAheadOf(offset int64) bool {
+	return c.progress.latest.Load().state.Time > offset+c.uptime()+znode.MaxTimeLead
 }
 
 // ensureClocksRead keeps a member that leads right after its start from stamping entries with an unchecked clock.
-func (n *Node) ensureClocksRead() {
-	if !n.clock.compared.Load() {
-		n.clock.offset.Store(n.readClocks().offset)
+func (c *clusterClock) ensureClocksRead() {
+	if !c.compared.Load() {
+		c.offset.Store(c.readClocks().offset)
 	}
 }
 
 // keepTime keeps the estimate of the cluster's time current, and corrects the state's time while this member leads.
-func (n *Node) keepTime() {
+func (c *clusterClock) keepTime() {
 	tick := time.NewTicker(clockCheckEvery)
 	defer tick.Stop()
 	for check := 0; ; check++ {
 		select {
 		case <-tick.C:
-		case <-n.clock.checkNow:
-		case <-n.stop:
+		case <-c.checkNow:
+		case <-c.ctx.Done():
 			return
 		}
-		if n.leads() || !n.clock.agreed.Load() || check%followerClockChecks == 0 {
-			n.checkTime()
+		if c.member.leads() || !c.agreed.Load() || check%followerClockChecks == 0 {
+			c.checkTime()
 		} else {
-			n.checkTimeAfterJump()
+			c.checkTimeAfterJump()
 		}
 	}
 }
 
 // checkTimeAfterJump keeps the first write after a sleep from being dated before that sleep.
-func (n *Node) checkTimeAfterJump() {
-	if !clocksAgree(n.wallOffset(), n.clock.checked.Load()) {
-		n.checkTime()
+func (c *clusterClock) checkTimeAfterJump() {
+	if !clocksAgree(c.wallOffset(), c.checked.Load()) {
+		c.checkTime()
 	}
 }
 
 // checkTime reads the clocks and adopts their time.
-func (n *Node) checkTime() {
-	n.clock.checking <- struct{}{}
-	defer func() { <-n.clock.checking }()
-	defer n.clock.checked.Store(n.wallOffset())
-	reading := n.readClocks()
-	term, leads := n.leadsWithCurrentState()
-	if !leads || n.progress.latest.Load().state.Rules < znode.TimeCorrectionRules {
-		n.clock.offset.Store(reading.offset)
-	} else if err := n.correctTime(term, reading); err != nil {
-		n.log.Debug("cannot correct the cluster's time yet", "error", err)
+func (c *clusterClock) checkTime() {
+	c.checking <- struct{}{}
+	defer func() { <-c.checking }()
+	defer c.checked.Store(c.wallOffset())
+	reading := c.readClocks()
+	term, leads := c.member.leadsWithCurrentState()
+	if !leads || c.progress.latest.Load().state.Rules < znode.TimeCorrectionRules {
+		c.offset.Store(reading.offset)
+	} else if err := c.correctTime(term, reading); err != nil {
+		c.log.Debug("cannot correct the cluster's time yet", "error", err)
 	}
 }
 
 // correctTime adopts a reading on the leader, and commits a correction if the state cannot simply follow it.
-func (n *Node) correctTime(term uint64, r clockReading) error {
-	leap := r.offset - n.clock.offset.Load()
+func (c *clusterClock) correctTime(term uint64, r clockReading) error {
+	leap := r.offset - c.offset.Load()
 	// An idle state first catches up with the time that the clocks are leaving, so that it can recognize their return.
-	fellBack := leap < -znode.MaxTimeLead && n.progress.latest.Load().state.Rules >= znode.SleepRules && !n.stateIsAheadOf(n.clock.offset.Load())
-	if fellBack || leap > znode.MaxTimeLead && !n.stateIsAheadOf(r.offset) {
+	fellBack := leap < -znode.MaxTimeLead && c.progress.latest.Load().state.Rules >= znode.SleepRules && !c.stateIsAheadOf(c.offset.Load())
+	if fellBack || leap > znode.MaxTimeLead && !c.stateIsAheadOf(r.offset) {
 		// No entry may have the new time before the lifetimes in the state have been adjusted to it.
-		if _, err := n.proposeLogCommand(term, command.TimeCorrection{Leap: max(leap, 0)}.Append(nil)); err != nil {
+		if _, err := c.member.proposeLogCommand(term, command.TimeCorrection{Leap: max(leap, 0)}.Append(nil)); err != nil {
 			return err
 		}
 	}
-	n.clock.offset.Store(r.offset)
+	c.offset.Store(r.offset)
 
-	state, now := n.progress.latest.Load().state, n.Now().UnixMilli()
+	state, now := c.progress.latest.Load().state, c.now().UnixMilli()
 	wasReset := now < earliestPlausibleTime && state.Time >= earliestPlausibleTime || now <= 0
-	mustGoBack := r.quorum && n.stateIsAheadOf(r.latest) && !wasReset
+	mustGoBack := r.quorum && c.stateIsAheadOf(r.latest) && !wasReset
 	nearCeiling := state.TimeCeiling != 0 && now >= max(state.Time, state.TimeCeiling-ceilingMargin)
 	if !mustGoBack && !nearCeiling {
 		return nil
 	}
-	_, err := n.proposeLogCommand(term, command.TimeCorrection{}.Append(nil))
+	_, err := c.member.proposeLogCommand(term, command.TimeCorrection{}.Append(nil))
 	return err
 }
 

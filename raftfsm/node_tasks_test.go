@@ -18,7 +18,7 @@ func TestStorageTasksReportTheirFailures(t *testing.T) {
 	for task, run := range map[string]func(n *Node, attempt func() error){
 		"disk_check": func(n *Node, attempt func() error) {
 			n.cfg.FreeBytes = func() (uint64, error) { return 1 << 40, attempt() }
-			n.watchDisk()
+			n.disk.watchDisk()
 		},
 		"disk_cleanup": func(n *Node, attempt func() error) {
 			n.cfg.Storage.DropOlder = attempt
@@ -28,7 +28,7 @@ func TestStorageTasksReportTheirFailures(t *testing.T) {
 				}
 				return 1 << 40, nil
 			}
-			n.watchDisk()
+			n.disk.watchDisk()
 		},
 		"storage_upgrade": func(n *Node, attempt func() error) {
 			machine := znode.NewMachine()

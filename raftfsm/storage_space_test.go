@@ -49,21 +49,22 @@ func TestTheHistoryIsNotCutForOtherFiles(t *testing.T) {
 			noError(t, os.Mkdir(filepath.Join(dir, guard.SnapshotDir), 0o700))
 			noError(t, os.WriteFile(filepath.Join(dir, guard.SnapshotDir, "state.bin"), random(int(snapshotBytes)), 0o600))
 			noError(t, os.WriteFile(filepath.Join(dir, "nightly.snapshot"), random(tt.inside), 0o600))
-			n := &Node{progress: new(progress), cfg: Config{Storage: &Storage{Dir: dir}, DiskReserve: reserve, SnapshotBytes: mib / 16}}
+			cfg := &Config{Storage: &Storage{Dir: dir}, DiskReserve: reserve, SnapshotBytes: mib / 16}
+			d := &disk{environment: environment{cfg: cfg, progress: new(progress)}}
 			if tt.scheduled {
-				n.cfg.BackupBytes = func() int64 { return int64(tt.inside) }
+				cfg.BackupBytes = func() int64 { return int64(tt.inside) }
 			}
-			n.progress.space.latest.Store(&snapshotSize{state: state.Size(), file: snapshotBytes})
+			d.progress.space.latest.Store(&snapshotSize{state: state.Size(), file: snapshotBytes})
 			free := int64(reserve - mib/16)
-			n.disk.free.Store(uint64(free))
+			d.free.Store(uint64(free))
 			withoutOutside := uint64(free + snapshotBytes + int64(tt.inside))
-			n.disk.noteCapacity(withoutOutside + uint64(tt.outside))
+			d.noteCapacity(withoutOutside + uint64(tt.outside))
 			if tt.shrinks {
-				n.disk.noteCapacity(withoutOutside)
+				d.noteCapacity(withoutOutside)
 			}
-			if got := n.onlyACutHelps(state); got != tt.wantCut {
+			if got := d.onlyACutHelps(state); got != tt.wantCut {
 				t.Errorf("onlyACutHelps() = %t with %d bytes of history and %d of other files, want %t",
-					got, state.Versions.Bytes(), n.otherBytes(), tt.wantCut)
+					got, state.Versions.Bytes(), d.otherBytes(), tt.wantCut)
 			}
 		})
 	}
