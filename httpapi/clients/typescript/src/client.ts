@@ -11,12 +11,13 @@ import { Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
 import { groupMembers, type Leader, leaders, Live, parsedDocuments, parsedValues, type Parser } from "./live.js";
 import { type Lock, type LockOptions, QueueEntry, runLocked } from "./lock.js";
 import { Hub } from "./mirror.js";
+import type { Abortable, AclOptions, WriteOptions } from "./options.js";
 import { type Platform, webPlatform } from "./platform.js";
 import { Registration } from "./registration.js";
 import { Session } from "./session.js";
 import { Wait, waitForZnode, type WaitOptions } from "./wait.js";
 import { follow, Watch, type WatchOptions } from "./watch.js";
-import { type Abortable, type AclOptions, type WriteOptions, type Znode, Znodes } from "./znodes.js";
+import { type Znode, Znodes } from "./znodes.js";
 
 const MAX_TIMEOUT = 24 * 60 * 60 * 1000;
 /** How many lost sessions a client remembers in order to close them with itself. Older ones are left to expire. */

@@ -3,7 +3,7 @@
 import type { Cluster } from "./cluster.js";
 import { type Data, toBytes } from "./encoding.js";
 import { BadArguments } from "./errors.js";
-import type { Abortable, AclOptions, WriteOptions } from "./znodes.js";
+import type { Abortable, AclOptions, WriteOptions } from "./options.js";
 
 /** A subtree as it was read. */
 export interface Document<T = Record<string, unknown>> {

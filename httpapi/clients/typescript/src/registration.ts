@@ -3,9 +3,9 @@ import { BadVersion, NoAuth, NodeExists, NoNode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { type Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
 import { DENIED_PAUSE } from "./lock.js";
+import type { AclOptions } from "./options.js";
 import { Session } from "./session.js";
 import { follow } from "./watch.js";
-import type { AclOptions } from "./znodes.js";
 
 const REMEMBERED_SESSIONS = 16;
 const MAX_CONFLICTS = 8;

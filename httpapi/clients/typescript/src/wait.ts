@@ -2,7 +2,8 @@ import type { Cluster, Request } from "./cluster.js";
 import { Unavailable, WaitTimeout } from "./errors.js";
 import { Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
 import { MAX_BALANCED_WAIT, MAX_WAIT } from "./lock.js";
-import { type Abortable, type EncodedZnode, ignoreNoNode, parseZnode, type Znode } from "./znodes.js";
+import type { Abortable } from "./options.js";
+import { type EncodedZnode, ignoreNoNode, parseZnode, type Znode } from "./znodes.js";
 
 export interface WaitOptions extends Abortable {
   /** Fails with WaitTimeout after this many milliseconds, which may be 0. */
