@@ -114,23 +114,11 @@ func aclTags(values []string, path znode.Path) ([]znode.Tag, error) {
 
 // newACL converts entries from JSON to an ACL.
 func (req *request) newACL(entries []wire.ACLEntry) (acl.List, error) {
-	all, err := parseEntries(entries)
+	all, err := codec.ParseACLEntries(entries)
 	if err != nil {
 		return acl.List{}, err
 	}
 	return req.api.service.NewACL(&req.caller, all)
-}
-
-func parseEntries(entries []wire.ACLEntry) ([]acl.Entry, error) {
-	all := make([]acl.Entry, len(entries))
-	for i, e := range entries {
-		entry, err := acl.EntryText(e).Parse()
-		if err != nil {
-			return nil, invalidACL(err)
-		}
-		all[i] = entry
-	}
-	return all, nil
 }
 
 // parseSetACL parses a set_acl op, whose version field is compared with the aversion.
@@ -162,7 +150,7 @@ func (req *request) aclParameter() (acl.List, error) {
 	for _, v := range values {
 		entries, err := acl.Parse(v)
 		if err != nil {
-			return acl.List{}, invalidACL(err)
+			return acl.List{}, codec.InvalidACL(err)
 		}
 		all = append(all, entries...)
 	}
@@ -171,8 +159,6 @@ func (req *request) aclParameter() (acl.List, error) {
 	}
 	return req.api.service.NewACL(&req.caller, all)
 }
-
-func invalidACL(err error) *problem { return newProblem(wire.InvalidACL, err.Error()) }
 
 // getWhoAmI handles GET /v1/whoami.
 func (a *API) getWhoAmI(req *request) error {

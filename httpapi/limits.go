@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -91,7 +92,7 @@ func (a *API) newestLimits() *wire.Limits {
 		PipelineIdleMs:      a.cfg.PipelineIdle.Milliseconds(),
 		TreeReads:           limits.MaxTreeReads,
 		TreeRate:            MinTreeRate,
-		TreeLineBytes:       int64(jsonLimit(MaxTreeLineBytes, a.service.DataLimit())),
+		TreeLineBytes:       int64(treeline.Limit(a.service.DataLimit())),
 		TreeLoadOps:         MaxLoadOps,
 		TreeLoadBytes:       MaxLoadBytes,
 		TreeLoadMinBytes:    MinLoadBytes,

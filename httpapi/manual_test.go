@@ -1,12 +1,13 @@
 package httpapi
 
 import (
-	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"holt/httpapi/codec"
+	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
 	"holt/raftfsm"
 	"holt/raftfsm/acl"
@@ -29,12 +30,15 @@ func manualRows(t *testing.T, page, heading string) [][]string {
 // The table of errors in docs/reference/errors.md has a row for every error code, and agrees with the code on its HTTP status and
 // on whether it is retryable.
 func TestManualHasTheStatusOfEveryError(t *testing.T) {
-	kinds := maps.Clone(problemKinds)
+	kinds := make(map[wire.Code]wire.Problem)
+	for _, code := range wireCodes(t) {
+		kinds[wire.Code(code)] = codec.NewProblem(wire.Code(code), "")
+	}
 	for _, row := range manualRows(t, "errors.md", "| code | status | meaning and remedy |") {
 		code := wire.Code(row[0])
 		status, retryable := tour.Quantities(t, row[1])[0], strings.HasSuffix(row[2], "Retryable.")
-		if want := kinds[code]; status != int64(want.status) || retryable != want.retryable {
-			t.Errorf("%s: docs/reference/errors.md has status %d and retryable %t, want %d and %t", code, status, retryable, want.status, want.retryable)
+		if want := kinds[code]; status != int64(want.Status) || retryable != want.Retryable {
+			t.Errorf("%s: docs/reference/errors.md has status %d and retryable %t, want %d and %t", code, status, retryable, want.Status, want.Retryable)
 		}
 		delete(kinds, code)
 	}
@@ -61,7 +65,7 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 
 		"Znodes of a [document](../guides/documents.md), or of all that a transaction checks, counting ephemerals": {znode.MaxDocumentZnodes},
 
-		"JSON values in a transaction, or in a line of a pipeline or an import": {maxJSONValues, maxOpValues},
+		"JSON values in a transaction, or in a line of a pipeline or an import": {wire.MaxJSONValues, wire.MaxOpValues},
 
 		"Document in a request":  {MaxDocumentBodyBytes, service.MaxDocumentBytes},
 		"Document in a response": {service.MaxDocumentBytes},
@@ -93,11 +97,11 @@ func TestManualHasTheLimitsOfLargeRequests(t *testing.T) {
 			case "Data and ACLs of a transaction":
 				matches = len(n) == 2 && max(d+n[0], n[1]) == int64(znode.TxnLimitsFor(int(d)).Bytes)
 			case "JSON of a transaction or a pipeline line":
-				matches = len(n) == 2 && n[0]*d+n[1] == int64(jsonLimit(MaxTxnBodyBytes, service.DataLimit(d)))
+				matches = len(n) == 2 && n[0]*d+n[1] == int64(codec.JSONLimit(MaxTxnBodyBytes, int(d)))
 			case "Data read by a transaction without a key":
 				matches = slices.Equal(n, []int64{znode.MaxLargeReadBytes, znode.DefaultDataBytes})
 			case "Line of an import":
-				matches = len(n) == 2 && n[0]*d+n[1] == int64(jsonLimit(MaxTreeLineBytes, service.DataLimit(d)))
+				matches = len(n) == 2 && n[0]*d+n[1] == int64(treeline.Limit(service.DataLimit(d)))
 			case "Request on the ZooKeeper port":
 				continue // See TestManualHasTheLimitOfALargeRequest in the package of that port.
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/go-chi/chi/v5"
 	"go.yaml.in/yaml/v3"
 
+	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
@@ -70,13 +71,9 @@ func wireCodes(t *testing.T) (codes []string) {
 
 func TestEveryErrorCodeIsInProblemKindsAndTheSpec(t *testing.T) {
 	codes := wireCodes(t)
-	if len(codes) != len(problemKinds) {
-		t.Errorf("package wire has %d codes and problemKinds has %d, want equal numbers", len(codes), len(problemKinds))
-	}
 	for _, code := range codes {
-		k, ok := problemKinds[wire.Code(code)]
-		if !ok || http.StatusText(k.status) == "" || k.title == "" {
-			t.Errorf("problemKinds[%s] = %+v, want a valid status and a title", code, k)
+		if p := codec.NewProblem(wire.Code(code), ""); http.StatusText(p.Status) == "" || p.Title == "" {
+			t.Errorf("NewProblem(%s) = %+v, want a valid status and a title", code, p)
 		}
 	}
 	listed := loadSpec(t).Components.Schemas["Code"].Value.Enum
@@ -97,7 +94,7 @@ func TestEveryZnodeErrorCodeHasAProblemKind(t *testing.T) {
 		if c == znode.StaleTerm || c == znode.SessionUsed || c == znode.SessionMoved {
 			continue // HTTP requests cannot get these.
 		}
-		if _, ok := problemKinds[wire.Code(c.String())]; !ok {
+		if codec.NewProblem(wire.Code(c.String()), "").Status == 0 {
 			t.Errorf("problemKinds has no entry for %s", c)
 		}
 	}

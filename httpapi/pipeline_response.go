@@ -152,7 +152,7 @@ func (p *pipeline) flush() error {
 
 // appendEnd appends a wire.PipelineEnd.
 func appendEnd(b []byte, end *problem, answered uint64) []byte {
-	why := cmp.Or(end.Detail, problemKinds[end.Code].title) + "; the lines up to " + strconv.FormatUint(answered, 10) +
+	why := cmp.Or(end.Detail, codec.NewProblem(end.Code, "").Title) + "; the lines up to " + strconv.FormatUint(answered, 10) +
 		" have their results above, and no later line was applied"
 	return codec.AppendPipelineEnd(b, &wire.PipelineEnd{Answered: answered, Code: end.Code, Status: end.Status, Detail: why, Reason: end.Reason})
 }

@@ -14,15 +14,13 @@ import (
 	"time"
 	"unsafe"
 
-	"holt/httpapi/wire"
-	"holt/raftfsm/znode"
+	"holt/httpapi/codec"
 	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 const (
 	// MaxTxnBodyBytes bounds the JSON of a transaction under the default data limit. It allows for the most data in
-	// base64, with its paths. See jsonLimit.
+	// base64, with its paths. See codec.JSONLimit.
 	MaxTxnBodyBytes = 16 << 20
 	// MaxDrainBytes is the amount of an oversized body that is read and discarded, because a client that is still
 	// sending may not receive the rejection. If the body's limit is larger, that much is discarded instead. If more
@@ -36,14 +34,8 @@ const (
 	drainTime = time.Second
 )
 
-// jsonLimit returns the limit on a JSON document that has the limit base under the default data limit. It grows by enough
-// for the larger value, of which each byte can take six as an escape.
-func jsonLimit(base int, data service.DataLimit) int {
-	return base + 6*max(int(data)-znode.DefaultDataBytes, 0)
-}
-
 // txnBodyLimit returns the limit on the JSON of a transaction, which is also that on a line of a pipeline.
-func (a *API) txnBodyLimit() int { return jsonLimit(MaxTxnBodyBytes, a.service.DataLimit()) }
+func (a *API) txnBodyLimit() int { return codec.JSONLimit(MaxTxnBodyBytes, int(a.service.DataLimit())) }
 
 // body reads a request body of at most limit bytes. The body must arrive before the read deadline that serve has set,
 // or a slow client could hold a request slot indefinitely.
@@ -227,13 +219,7 @@ func (req *request) discardInTurn(n int64) (complete bool) {
 
 // tooLargeProblem returns a too_large problem. A negative size is omitted.
 func tooLargeProblem(detail string, limit int, size int64) *problem {
-	p := newProblem(wire.TooLarge, detail)
-	l := int64(limit)
-	p.Limit = &l
-	if size >= 0 {
-		p.Size = &size
-	}
-	return p
+	return problemOf(codec.TooLarge(detail, limit, size))
 }
 
 func hangUp(p *problem) *problem {
@@ -242,11 +228,9 @@ func hangUp(p *problem) *problem {
 }
 
 // MaxTxnOps limits the ops of a transaction over HTTP, where it may have an idempotency key.
-const MaxTxnOps = znode.MaxKeyedTxnWork
+const MaxTxnOps = codec.MaxTxnOps
 
 const (
-	maxJSONValues = wire.MaxJSONValues
-	maxOpValues   = wire.MaxOpValues
 	// A document with more than freeOps ops reserves decodedOpBytes for each op and decodedValueBytes for each value,
 	// which they take from decoding until the response has been sent.
 	freeOps           = 1024
@@ -257,21 +241,12 @@ const (
 // checkJSONCounts rejects a document with too many ops or values before it is decoded, and otherwise returns the memory
 // to reserve for its ops. It allocates nothing, and leaves all other errors to the decoder.
 func checkJSONCounts(text string) (decodedBytes int, err error) {
-	if len(text) < 2*freeOps {
-		return 0, nil
+	ops, values, err := codec.CheckCounts(text)
+	if err != nil {
+		return 0, problemOf(err)
 	}
-	ops, values := wire.CountJSON(text)
-	switch limit := max(maxJSONValues, ops*maxOpValues); {
-	case ops > MaxTxnOps:
-		return 0, tooManyOps(ops)
-	case values > limit:
-		return 0, tooLargeProblem("the JSON has more than "+strconv.Itoa(limit)+" values", limit, int64(values))
-	case ops > freeOps:
+	if ops > freeOps {
 		return ops*decodedOpBytes + values*decodedValueBytes, nil
 	}
 	return 0, nil
-}
-
-func tooManyOps(n int) *problem {
-	return tooLargeProblem("a transaction can have at most "+strconv.Itoa(MaxTxnOps)+" ops", MaxTxnOps, int64(n))
 }

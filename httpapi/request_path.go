@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"holt/httpapi/wire"
+	"holt/httpapi/codec"
 	"holt/raftfsm/znode"
 )
 
@@ -50,12 +50,7 @@ func unescapePath(escaped string) (string, error) {
 	return s, nil
 }
 
-func badPath(s string, err error) *problem {
-	p := newProblem(wire.BadArguments, err.Error())
-	const enough = 4096
-	p.Path = strings.ToValidUTF8(s[:min(len(s), enough)], "\uFFFD")
-	return p
-}
+func badPath(s string, err error) *problem { return problemOf(codec.BadPath(s, err)) }
 
 // escapePath encodes a znode path for use in a URL.
 func escapePath(path string) string {

@@ -10,6 +10,7 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
 	"holt/tests/tier"
 )
@@ -27,7 +28,7 @@ func TestImportOfOversizedDataReturns413WithoutAPath(t *testing.T) {
 // Go's HTTP client would report the failed write instead of the response.
 func TestAClientThatIsStillSendingLearnsWhyItsLoadFailed(t *testing.T) {
 	tier.Slow(t)
-	for _, dataBytes := range []int{2 << 20, httpapi.MaxTreeLineBytes} {
+	for _, dataBytes := range []int{2 << 20, treeline.MaxBytes} {
 		synctest.Test(t, func(t *testing.T) {
 			conn, err := newStreamServer(t, newPipes()).dial()
 			if err != nil {

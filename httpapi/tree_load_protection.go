@@ -1,8 +1,8 @@
 package httpapi
 
 import (
+	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
-	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -10,28 +10,8 @@ import (
 // An import sets no policy, and without replace it leaves the ACL of an existing znode alone. The checks in this file stop it
 // where either would leave the imported znodes with less protection than their source had.
 
-// savedPolicy is the policy that was in effect at the znode of a line in a backup. The zero value stands for none.
-type savedPolicy struct {
-	path znode.Path // the path to which it was attached
-	zxid znode.Zxid // that of the backup
-	acl  acl.List
-}
-
-// parseSavedPolicy converts the policy of a line, which may be nil.
-func parseSavedPolicy(p *wire.SavedPolicy) (saved savedPolicy, err error) {
-	if p == nil {
-		return saved, nil
-	}
-	if saved.path, err = znode.ParsePath(p.Path); err != nil {
-		return saved, badPath(p.Path, err)
-	}
-	saved.zxid = znode.Zxid(p.Zxid)
-	saved.acl, err = parseLineACL(p.ACL)
-	return saved, err
-}
-
 // checkProtection returns an error if loading the line at the path to would lose its policy or its ACL.
-func (l *treeLoad) checkProtection(in *treeLine, to znode.Path) error {
+func (l *treeLoad) checkProtection(in *treeline.Line, to znode.Path) error {
 	if err := l.checkSavedPolicy(in, to); err != nil {
 		return err
 	}
@@ -39,16 +19,16 @@ func (l *treeLoad) checkProtection(in *treeLine, to znode.Path) error {
 }
 
 // checkSavedPolicy refuses to bring back a deleted subtree under a policy with other readers than it had in a backup.
-func (l *treeLoad) checkSavedPolicy(in *treeLine, to znode.Path) error {
-	if in.policy.acl.IsOpen() {
+func (l *treeLoad) checkSavedPolicy(in *treeline.Line, to znode.Path) error {
+	if in.Policy.ACL.IsOpen() {
 		return nil
 	}
-	subtree := service.ReturningSubtree{Top: to, Loaded: to, Zxid: in.policy.zxid, HasChildren: in.isParent, Policy: in.policy.acl}
-	if in.policy.path != in.path { // The export began below the top of the protected subtree.
-		if !in.policy.path.Covers(to) {
+	subtree := service.ReturningSubtree{Top: to, Loaded: to, Zxid: in.Policy.Zxid, HasChildren: in.IsParent, Policy: in.Policy.ACL}
+	if in.Policy.Path != in.Path { // The export began below the top of the protected subtree.
+		if !in.Policy.Path.Covers(to) {
 			return nil // The caller has chosen another place, whose own policy applies.
 		}
-		subtree.Top = in.policy.path
+		subtree.Top = in.Policy.Path
 		subtree.HasChildren = true
 	}
 	v, err := l.confirmedView()
@@ -61,13 +41,13 @@ func (l *treeLoad) checkSavedPolicy(in *treeLine, to znode.Path) error {
 }
 
 // checkKeptACL refuses to load children below a znode that has never had an ACL, if its line has one that the load would ignore.
-func (l *treeLoad) checkKeptACL(in *treeLine, to znode.Path) error {
-	hasHadChildren := in.isParent || in.created > 0
-	if l.replace || in.op.ACL.IsOpen() || !hasHadChildren {
+func (l *treeLoad) checkKeptACL(in *treeline.Line, to znode.Path) error {
+	hasHadChildren := in.IsParent || in.Created > 0
+	if l.replace || in.Op.ACL.IsOpen() || !hasHadChildren {
 		return nil
 	}
 	v, err := l.confirmedView()
-	if err != nil || !v.LacksACL(to, in.op.ACL) {
+	if err != nil || !v.LacksACL(to, in.Op.ACL) {
 		return err
 	}
 	return newProblem(wire.NodeExists, to.String()+" exists without the ACL that it has in the input, which would leave its children open; "+

@@ -13,6 +13,7 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/httpapi/treeline"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/service"
@@ -64,8 +65,8 @@ func TestAnImportOfUnknownLengthReservesMemoryForItsLongestLine(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
 		c.begin(hog, put("/a"), c.silentBody(""))
 		synctest.Wait()
-		if got := c.usage(limits.Bytes).InUse; got < httpapi.MaxTreeLineBytes {
-			c.t.Errorf("the import has reserved %d bytes, want at least %d", got, httpapi.MaxTreeLineBytes)
+		if got := c.usage(limits.Bytes).InUse; got < treeline.MaxBytes {
+			c.t.Errorf("the import has reserved %d bytes, want at least %d", got, treeline.MaxBytes)
 		}
 	})
 }
@@ -138,7 +139,7 @@ func TestRequestsThatExpandInMemoryAreChargedForIt(t *testing.T) {
 func TestAnImportStopsAtALongLineForWhichItGetsNoMemory(t *testing.T) {
 	withClients(t, func(c *apitest.Config) { c.MaxDataBytes = 4 << 20 }, func(c *testClients) {
 		gate, opener := io.Pipe()
-		line := strings.NewReader(leaf("/a", "") + strings.Repeat(" ", httpapi.MaxTreeLineBytes))
+		line := strings.NewReader(leaf("/a", "") + strings.Repeat(" ", treeline.MaxBytes))
 		call := c.begin(hog, put("/a"), io.MultiReader(gate, line))
 		synctest.Wait()
 		defer c.giveHogAllOf(limits.Bytes)()

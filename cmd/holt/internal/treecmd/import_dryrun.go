@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/httpapi"
 	"holt/httpapi/client"
 	"holt/httpapi/codec"
+	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -60,15 +60,15 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 	if !sampled {
 		shown.End()
 	}
-	export := httpapi.NewTreeReader(in, into, int(limits.DataBytes))
+	export := treeline.NewReader(in, into, int(limits.DataBytes))
 	export.Preserve = cmd.Preserve
 	for {
 		n, err := export.Next()
 		if err == io.EOF {
 			break
 		}
-		if problem, ok := httpapi.ProblemOf(err); ok {
-			return cli.WithAdvice(&client.Error{Op: "reading the export", Problem: problem}, cmd.adviseOnInvalidExport(&problem))
+		if invalid, ok := errors.AsType[*codec.Error](err); ok {
+			return cli.WithAdvice(&client.Error{Op: "reading the export", Problem: invalid.Problem}, cmd.adviseOnInvalidExport(&invalid.Problem))
 		}
 		if err != nil {
 			return err
@@ -170,7 +170,7 @@ func (cmd *Import) existingZnodes(ctx context.Context, c *client.Client, into zn
 }
 
 // differences lists the attributes in which an exported znode differs. The root's mode and TTL are ignored.
-func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
+func (t existingZnode) differences(n *treeline.Znode) []string {
 	what := []string{}
 	if t.data != sha256.Sum256([]byte(n.Data)) {
 		what = append(what, "data")
