@@ -15,8 +15,6 @@ type ExactOptions struct {
 	DropACLs bool
 	// Rehearsal accepts the files of a running server, and a zoo.cfg whose data directory is on another machine.
 	Rehearsal bool
-	// CheckWords, if not nil, returns an error for four-letter words that the ZooKeeper port does not support.
-	CheckWords func([]string) error
 	// Progress, if not nil, is called with a description of each step as it begins.
 	Progress func(step string)
 }
@@ -63,7 +61,7 @@ func ReadExact(ctx context.Context, sources []Source, opt ExactOptions) (*znode.
 			return nil, nil, err
 		}
 	}
-	p.checkConfig(opt)
+	p.checkConfig()
 	return state, p, nil
 }
 

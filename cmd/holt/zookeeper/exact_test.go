@@ -12,7 +12,6 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"holt/cmd/holt/zookeeper/server"
 	"holt/httpapi/wire"
 	"holt/raftfsm/textfile/textfiletest"
 	"holt/raftfsm/znode"
@@ -43,7 +42,7 @@ func readExact(t *testing.T, paths ...string) (*znode.State, string, error) {
 	for _, path := range paths {
 		sources = append(sources, Source{Path: path})
 	}
-	state, report, err := ReadExact(t.Context(), sources, ExactOptions{CheckWords: server.CheckWords})
+	state, report, err := ReadExact(t.Context(), sources, ExactOptions{})
 	if err != nil {
 		return nil, "", err
 	}

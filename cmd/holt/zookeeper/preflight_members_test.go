@@ -22,7 +22,7 @@ func assignments(text string) map[string]string {
 func TestPreflightNeverAdvisesAClientCAAlone(t *testing.T) {
 	for _, config := range []string{"secureClientPort=2281", "clientPort=2181 secureClientPort=2281", "secureClientPort=2281 ssl.clientAuth=want"} {
 		p := Preflight{config: &zooConfig{values: assignments(config + " ssl.keyStore.location=store")}, Schemes: []string{"x509"}}
-		p.checkConfig(ExactOptions{})
+		p.checkConfig()
 		p.CheckMembers([]wire.ZooKeeperPort{{Member: "m1", Settings: assignments("HOLT_ZOOKEEPER_ADDR=:2281 HOLT_TLS_CERT=cert")}}, nil)
 		wantLines(t, fmt.Sprint(p.Findings), "HOLT_TLS_CLIENT_CA")
 		for _, finding := range p.Findings {

@@ -12,7 +12,6 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/plural"
 	"holt/cmd/holt/zookeeper"
-	"holt/cmd/holt/zookeeper/server"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
@@ -64,7 +63,7 @@ func (cmd *Import) importExact(ctx context.Context, con *cli.Console, c *client.
 	shown := con.Progress("import", false)
 	defer shown.End()
 	state, report, err := zookeeper.ReadExact(ctx, sources, zookeeper.ExactOptions{
-		DropACLs: cmd.DropACLs, Rehearsal: cmd.DryRun, CheckWords: server.CheckWords, Progress: shown.Step,
+		DropACLs: cmd.DropACLs, Rehearsal: cmd.DryRun, Progress: shown.Step,
 	})
 	if err != nil {
 		return err

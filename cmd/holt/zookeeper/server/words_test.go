@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holt/cmd/holt/zookeeper/fourletter"
 	"holt/raftfsm/znode"
 )
 
@@ -19,6 +22,13 @@ func (c *testCluster) word(member int, word string) string {
 	conn.Write([]byte(word + "\n"))
 	response, _ := io.ReadAll(conn)
 	return string(response)
+}
+
+// The configuration and the import of a zoo.cfg accept the words that package fourletter lists.
+func TestServerAnswersExactlyTheListedWords(t *testing.T) {
+	if got, want := slices.Sorted(maps.Keys(words)), fourletter.Words(); !slices.Equal(got, want) {
+		t.Errorf("the server answers %q, want fourletter.Words() = %q", got, want)
+	}
 }
 
 // With all four-letter words enabled, ruok, srvr, stat, mntr, conf, dump and the others respond in ZooKeeper's formats.
