@@ -80,9 +80,9 @@ func TestChangedRequiresAPosition(t *testing.T) {
 // A position that has left the event buffer, or that the member has not reached, must not pass for "no change".
 func TestChangedIsAbsentIfAStreamCouldNotResume(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
-		fillEventBuffer(c, func(s *znode.State) bool { return s.History.Floor() > 0 })
+		fillEventBuffer(c, func(s *znode.State) bool { return s.Events.Floor() > 0 })
 		now := c.state()
-		for _, since := range []znode.Zxid{now.History.Floor() - 1, now.Zxid + 1} {
+		for _, since := range []znode.Zxid{now.Events.Floor() - 1, now.Zxid + 1} {
 			c.do(modest, fmt.Sprint("GET /v1/changed/a?since=", since)).is(200).wantBody(fmt.Sprintf(`{"zxid":%d}`+"\n", now.Zxid))
 		}
 	})
@@ -102,7 +102,7 @@ func fillEventBuffer(c *testClients, enough func(*znode.State) bool) {
 // A long search of the event buffer waits for a turn and returns it. The usual short one needs none.
 func TestChangedTakesATurnForALongSearch(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
-		fillEventBuffer(c, func(s *znode.State) bool { return s.History.BytesAfter(0) > 1<<20 })
+		fillEventBuffer(c, func(s *znode.State) bool { return s.Events.BytesAfter(0) > 1<<20 })
 		free := c.overfillPool(limits.Compute)
 		c.do(modest, fmt.Sprint("GET /v1/changed/a?since=", c.state().Zxid-1)).is(200)
 		long := c.begin(modest, "GET /v1/changed/a?since=0", nil)

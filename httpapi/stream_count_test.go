@@ -89,7 +89,7 @@ func TestStreamsAreCounted(t *testing.T) {
 		synctest.Wait()
 		counts.is(t, "ended left", 1)
 
-		w.evictHistory()
+		w.evictEventBuffer()
 		w.watch("/v1/watch/a?since=0").next()
 		counts.is(t, "reset history", 1)
 		w.api.EndStreams()

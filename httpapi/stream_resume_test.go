@@ -182,8 +182,8 @@ func TestInitialSendsTheStateOfTheWatchedZnodes(t *testing.T) {
 	w.watch("/v1/watch/x?initial=true&since=4").wantEvents(mark("open", 4), message(5, "NodeCreated /x"))
 }
 
-// evictHistory writes until all earlier events have been evicted from the event buffer.
-func (w *streamServer) evictHistory() {
+// evictEventBuffer writes until all earlier events have been evicted from the event buffer.
+func (w *streamServer) evictEventBuffer() {
 	w.t.Helper()
 	long := "/" + strings.Repeat("l", znode.LegacyPathBytes-1)
 	w.run(nil, znode.PutOp(znode.MustPath(long), ""))
@@ -194,7 +194,7 @@ func (w *streamServer) evictHistory() {
 	before, _ := w.State()
 	for {
 		w.run(nil, ops...)
-		if now, _ := w.State(); now.History.Floor() >= before.Zxid {
+		if now, _ := w.State(); now.Events.Floor() >= before.Zxid {
 			return
 		}
 	}
@@ -216,7 +216,7 @@ func TestResumeBeyondTheEventBufferSendsAReset(t *testing.T) {
 	w.do("create /same", "create /set", "create /gone", "create /parent", "create /parent/child", "create /again")
 	since := w.do("create /still")
 	w.do("set /set 1", "delete /gone", "create /new", "delete /parent/child", "delete /again", "create /again")
-	w.evictHistory()
+	w.evictEventBuffer()
 	now, _ := w.State()
 	z := now.Zxid
 	from := fmt.Sprintf("Last-Event-ID: %d", since)

@@ -127,7 +127,7 @@ func TestSessionStreamResetsAfterLostEventsAndStillReportsTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		id, key, owner := w.openSession(1)
-		w.evictHistory()
+		w.evictEventBuffer()
 		now, _ := w.State()
 		w.watch(events(id)).wantEvents(reset(now.Zxid, true, "history"), mark("open", now.Zxid))
 		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
@@ -137,7 +137,7 @@ func TestSessionStreamResetsAfterLostEventsAndStillReportsTheEnd(t *testing.T) {
 			w.do("create /a", "delete /a")
 		}
 		w.run(nil, znode.CloseSessionOp(key))
-		w.evictHistory()
+		w.evictEventBuffer()
 		synctest.Wait()
 		readUntil(t, stuck, `"reason":"lagged","events":[]}`)
 		readUntil(t, stuck, "event: session\nid: ")
@@ -202,7 +202,7 @@ func TestASessionStreamReconnectsToConfirmManyFiredWatches(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
 		w := &streamServer{Node: c.Node, t: c.t}
 		id, _ := w.fireWatches(znode.MaxSessionWatches/10, "/")
-		w.evictHistory()
+		w.evictEventBuffer()
 		for _, since := range []znode.Zxid{0, c.state().Zxid} {
 			stream := c.begin(modest, fmt.Sprintf("GET %s?since=%d", events(id), since), nil)
 			time.Sleep(time.Minute)

@@ -30,7 +30,7 @@ func TestALaggingStreamIsLiveAgainRightAfterItsStateIsResent(t *testing.T) {
 		for range 200 {
 			w.do("set /a x")
 		}
-		w.evictHistory()
+		w.evictEventBuffer()
 		synctest.Wait()
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {

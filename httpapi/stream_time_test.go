@@ -34,7 +34,7 @@ func TestAnIdleStreamSendsBookmarks(t *testing.T) {
 			}
 			last = time.Now()
 		}
-		w.evictHistory()
+		w.evictEventBuffer()
 		now, _ := w.State()
 		c.wantEvents(mark("bookmark", now.Zxid))
 		w.watch("/v1/watch/a", fmt.Sprintf("Last-Event-ID: %d", now.Zxid)).wantEvents(mark("open", now.Zxid))
@@ -198,7 +198,7 @@ func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 					first = z
 				}
 			}
-			w.evictHistory()
+			w.evictEventBuffer()
 			synctest.Wait()
 			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
@@ -240,7 +240,7 @@ func TestChangeDuringAResetFollowsAsANormalMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
 		w.do("create /a")
-		w.evictHistory()
+		w.evictEventBuffer()
 		now, _ := w.State()
 		conn := w.rawWatch("/v1/watch/a?since=0")
 		synctest.Wait() // The server's first write is now blocked.

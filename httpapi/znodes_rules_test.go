@@ -164,7 +164,7 @@ func TestSessionResetListsTheOneShotWatchesThatFired(t *testing.T) {
 	}
 	firstFired := w.do("set /a 1")
 	w.do("create /b/x", "set /a 2")
-	w.evictHistory()
+	w.evictEventBuffer()
 	late := w.do("create /c")
 	first := w.watch(events(id), fmt.Sprint("Last-Event-ID: ", firstFired-1))
 	const a, b, c = `{"type":"NodeDataChanged","path":"/a","watch":"data"}`, `{"type":"NodeChildrenChanged","path":"/b","watch":"children"}`, `{"type":"NodeCreated","path":"/c","watch":"exists"}`

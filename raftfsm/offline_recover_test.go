@@ -164,8 +164,8 @@ func checkRecoveredMember(t *testing.T, dir string, plan RecoveryPlan, want *zno
 	if err != nil {
 		t.Fatalf("Linearizable() on the recovered member = %v, want nil", err)
 	}
-	if s.Zxid != plan.Lifted || s.Time < want.Time || s.History.Floor() != plan.Lifted || s.History.Len() != 0 {
-		t.Errorf("zxid %d, time %d, event buffer from zxid %d with length %d; want zxid %d, time at least %d, and an empty buffer from that zxid", s.Zxid, s.Time, s.History.Floor(), s.History.Len(), plan.Lifted, want.Time)
+	if s.Zxid != plan.Lifted || s.Time < want.Time || s.Events.Floor() != plan.Lifted || s.Events.Len() != 0 {
+		t.Errorf("zxid %d, time %d, event buffer from zxid %d with length %d; want zxid %d, time at least %d, and an empty buffer from that zxid", s.Zxid, s.Time, s.Events.Floor(), s.Events.Len(), plan.Lifted, want.Time)
 	}
 	if got, want := treeOf(s), treeOf(want); got != want {
 		same := 0

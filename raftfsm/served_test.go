@@ -54,7 +54,7 @@ func (c *servedCluster) recordEnds(s *znode.State) {
 	if s.Zxid <= c.last {
 		return
 	}
-	records, complete := s.History.After(c.last)
+	records, complete := s.Events.After(c.last)
 	c.last = s.Zxid
 	if !complete {
 		return // The witness reports the gap.

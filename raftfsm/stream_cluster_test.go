@@ -93,7 +93,7 @@ func flood(t *testing.T, c *servedCluster, through int) {
 	for i := range ops {
 		ops[i] = znode.SetOp(long, "")
 	}
-	for range znode.MaxHistoryBytes/(len(ops)*len(long.String())) + 2 {
+	for range znode.MaxEventBufferBytes/(len(ops)*len(long.String())) + 2 {
 		mustPropose(t, c.Cluster, through, ops...)
 		time.Sleep(100 * time.Millisecond) // Let the active readers keep up.
 	}

@@ -141,7 +141,7 @@ func TestFlushedWaitsForALaggingStream(t *testing.T) {
 		r.doAndDispatch(write("/b"))
 		s := r.subscribe(Filter{Session: o}, z)
 		flushed, _ := r.startFlushed(t.Context(), o, z+1)
-		r.wantFlushed("the history has not been read", flushed, false)
+		r.wantFlushed("the event buffer has not been read", flushed, false)
 		buf := make([]*Message, 2*MaxPending)
 		s.Take(buf)
 		r.wantFlushed("nothing was found", flushed, true)
@@ -161,7 +161,7 @@ func TestFlushedWaitsForALaggingStream(t *testing.T) {
 		r.wantFlushed("the rest was sent", late, true)
 
 		unwatched := r.doAndDispatch(write("/b"))
-		for range znode.MaxHistoryRecords + 2000 {
+		for range znode.MaxEventBufferRecords + 2000 {
 			r.do(write("/b"))
 		}
 		r.hub.Publish(r.State())

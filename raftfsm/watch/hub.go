@@ -19,12 +19,12 @@ const (
 	MaxAllPaths = 1 << 20
 	FewPaths    = 16
 	// MaxPending limits the messages in one subscription's queue. When the queue is full, the subscriber reads further
-	// messages from the history.
+	// messages from the event buffer.
 	MaxPending = 64
 	// MaxPendingBytes limits the total size of queued messages, counting a shared message once. Beyond this limit new
-	// messages are not queued, and their subscribers read them from the history.
+	// messages are not queued, and their subscribers read them from the event buffer.
 	MaxPendingBytes = 64 << 20
-	// MaxScan limits the number of history records plus events that one Take examines.
+	// MaxScan limits the number of records plus events in the event buffer that one Take examines.
 	MaxScan = 8192
 )
 
@@ -76,7 +76,7 @@ func NewHub(cfg Config) *Hub {
 }
 
 // Publish announces a new state, which must already be visible to readers. Calls must be in zxid order and must not be
-// concurrent. Publish never blocks, and states may be skipped. After a snapshot is installed, the history of s may not
+// concurrent. Publish never blocks, and states may be skipped. After a snapshot is installed, the event buffer of s may not
 // reach back to the previous state; every subscription then reports the gap as lost.
 func (h *Hub) Publish(s *znode.State) {
 	h.latest.Store(s)
@@ -104,7 +104,7 @@ func (h *Hub) Streams() (subscriptions, sessions int) {
 }
 
 // Subscribe returns a subscription to the events that f selects in all transactions after the given zxid. Past
-// transactions are read from the history, and the zxid may also be ahead of the current state. The error is ErrTooMany
+// transactions are read from the event buffer, and the zxid may also be ahead of the current state. The error is ErrTooMany
 // or ErrClosed.
 func (h *Hub) Subscribe(f Filter, after znode.Zxid) (*Subscription, error) {
 	if len(f.Paths) > MaxPaths {
@@ -149,9 +149,9 @@ func (h *Hub) dispatch(s *znode.State) {
 	if s.Zxid <= last {
 		return
 	}
-	// Skipping the records is safe: a later subscriber sees s or a newer state, and reads them from its history.
+	// Skipping the records is safe: a later subscriber sees s or a newer state, and reads them from its event buffer.
 	if n, _ := h.Streams(); n > 0 {
-		records, whole := s.History.After(last)
+		records, whole := s.Events.After(last)
 		if !whole {
 			h.skip(last, s.Zxid)
 		} else {
@@ -191,7 +191,7 @@ func (h *Hub) notifyBatched(last, z znode.Zxid) {
 	clear(h.changed)
 }
 
-// skip notifies all subscriptions that the history lacks some of the transactions between last and z.
+// skip notifies all subscriptions that the event buffer lacks some of the transactions between last and z.
 func (h *Hub) skip(last, z znode.Zxid) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

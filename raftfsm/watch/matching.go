@@ -40,7 +40,7 @@ type edge struct {
 }
 
 // maxSets limits the event sets of one record. A subscription that would need another set reads the record from the
-// history. The same happens once the messages created for one record exceed MaxPendingBytes.
+// event buffer. The same happens once the messages created for one record exceed MaxPendingBytes.
 const maxSets = 1 << 17
 
 // maxRetainedSets limits the capacity of matching.sets that is reused between records.

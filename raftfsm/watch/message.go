@@ -70,7 +70,7 @@ func (m *Message) size() int64 {
 	return int64(n)
 }
 
-// detached returns e with a copy of its path, so that it does not keep a history chunk in memory.
+// detached returns e with a copy of its path, so that it does not keep a chunk of the event buffer in memory.
 func detached(e znode.Event) znode.Event {
 	if !e.Path.IsRoot() {
 		e.Path = e.Path.Parent().Child(e.Path.Name())

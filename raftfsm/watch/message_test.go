@@ -124,12 +124,12 @@ func TestMessagePinsNothing(t *testing.T) {
 	r.do(create("/a"))
 	r.doAndPublish(create("/a/b"), write("/"))
 	late := r.subscribe(live.filter, 0)
-	history := map[*byte]bool{}
-	h := r.State().History
+	buffered := map[*byte]bool{}
+	h := r.State().Events
 	records, _ := h.After(0)
 	for rec := range records {
 		for _, e := range rec.Events {
-			history[unsafe.StringData(e.Path.String())] = true
+			buffered[unsafe.StringData(e.Path.String())] = true
 		}
 	}
 	for _, s := range []*Subscription{live, late} {
@@ -140,7 +140,7 @@ func TestMessagePinsNothing(t *testing.T) {
 		}
 		for _, m := range buf[:n] {
 			for _, e := range m.Events {
-				if !e.Path.IsRoot() && history[unsafe.StringData(e.Path.String())] {
+				if !e.Path.IsRoot() && buffered[unsafe.StringData(e.Path.String())] {
 					t.Errorf("the path %s shares memory with the event buffer (live subscription: %t), want a copy", e.Path, s == live)
 				}
 			}

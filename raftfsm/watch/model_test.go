@@ -170,7 +170,7 @@ func (w *simulation) await(z znode.Zxid) znode.Zxid {
 
 // saveRecords copies the new records from the event buffer.
 func (w *simulation) saveRecords() {
-	h := w.State().History
+	h := w.State().Events
 	records, whole := h.After(w.seen)
 	if !whole {
 		w.Fatal("the event buffer dropped records before the model saved them")

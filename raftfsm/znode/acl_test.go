@@ -230,7 +230,7 @@ func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 		r.do(op)
 	}
 	s := r.State()
-	s.History.resetTo(s.Zxid)
+	s.Events.resetTo(s.Zxid)
 	if b := encode(t, s); bytes.Count(b, []byte(long.Encoded())) != 1 {
 		t.Errorf("the list is in the state %d times, want 1", bytes.Count(b, []byte(long.Encoded())))
 	}
@@ -244,7 +244,7 @@ func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 	if !bytes.Equal(encode(t, again), r.encoded()) {
 		t.Error("encoding the decoded state produced different bytes")
 	}
-	records, _ := again.History.After(3)
+	records, _ := again.Events.After(3)
 	for rec := range records {
 		if rec.Events[0].ACL != long || !rec.Events[1].ACL.IsOpen() {
 			t.Errorf("the events of %d are %+v, want the znode's ACL on the first and none on the second", rec.Zxid, rec.Events)

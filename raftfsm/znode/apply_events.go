@@ -25,9 +25,9 @@ func (m *Machine) appendEvent(e Event) {
 	m.events = append(m.events, e)
 }
 
-// maxTold limits the notifications in one history record. It is large enough for one event that fires every watch.
+// maxTold limits the notifications in one record of the event buffer. It is large enough for one event that fires every watch.
 // Without the limit, a transaction with many events that many sessions watch could exhaust the time and memory of every
-// member, and do so again on each restart. Such a transaction gets no record and resets the history, as an oversized
+// member, and do so again on each restart. Such a transaction gets no record and resets the event buffer, as an oversized
 // record does.
 const maxTold = MaxWatches
 
@@ -44,15 +44,15 @@ func (m *Machine) tooManyTold() bool {
 // maxRetainedTold limits the capacity of Record.Told that is reused between transactions.
 const maxRetainedTold = 64 << 10
 
-// recordHistory fires the session watches for the transaction's events, and appends the events and the resulting
-// notifications to the history.
-func (m *Machine) recordHistory(z Zxid) {
+// recordEvents fires the session watches for the transaction's events, and appends the events and the resulting
+// notifications to the event buffer.
+func (m *Machine) recordEvents(z Zxid) {
 	if len(m.events) == 0 {
 		return
 	}
 	r := &m.record
 	r.Zxid, r.Told, m.mergedTold = z, r.Told[:0], 0
-	before := m.history
+	before := m.eventBuffer
 	r.Events = slices.DeleteFunc(m.events, func(e Event) bool { return e.Type == 0 })
 	for i, e := range r.Events {
 		if e.Type == SessionEnded {
@@ -66,12 +66,12 @@ func (m *Machine) recordHistory(z Zxid) {
 		limits.largeEventBytes = MaxLargeRecordBytes
 	}
 	if m.tooManyTold() || r.eventBytes() > MaxLargeRecordBytes {
-		m.history.resetTo(z)
+		m.eventBuffer.resetTo(z)
 	} else {
 		slices.SortFunc(r.Told, compareTold)
-		m.history.add(r, &limits)
+		m.eventBuffer.add(r, &limits)
 	}
-	if m.rules >= SpentWatchRules && m.history.floor > before.floor {
+	if m.rules >= SpentWatchRules && m.eventBuffer.floor > before.floor {
 		m.keepSpent(&before, r)
 	}
 	if cap(r.Told) > maxRetainedTold {

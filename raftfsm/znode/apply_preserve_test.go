@@ -90,17 +90,17 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 		}
 	}
 	r.do(create("/after"))
-	history := decode(t, r.encoded()).History
-	records, whole := history.After(0)
+	buffer := decode(t, r.encoded()).Events
+	records, whole := buffer.After(0)
 	if !whole {
-		t.Fatal("History.After(0) is incomplete after lifting the zxid, want it complete")
+		t.Fatal("EventBuffer.After(0) is incomplete after lifting the zxid, want it complete")
 	}
 	var last Zxid
 	for record := range records {
 		last = record.Zxid
 	}
-	if last != source+2 || history.Len() != 2 {
-		t.Errorf("the event buffer has %d records up to %d, want 2 up to %d", history.Len(), last, Zxid(source+2))
+	if last != source+2 || buffer.Len() != 2 {
+		t.Errorf("the event buffer has %d records up to %d, want 2 up to %d", buffer.Len(), last, Zxid(source+2))
 	}
 }
 

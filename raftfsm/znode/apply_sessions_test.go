@@ -33,7 +33,7 @@ func TestDeletingEphemeralsInBulkEqualsDeletingThemOneByOne(t *testing.T) {
 			m.Advance(1000, 1)
 			m.zxid, m.time = m.zxid+1, m.now
 			unlink(m, m.zxid)
-			m.recordHistory(m.zxid)
+			m.recordEvents(m.zxid)
 			m.recordVersions("")
 			return encode(t, m.State())
 		}

@@ -84,7 +84,7 @@ func BenchmarkMemory(b *testing.B) {
 						r.do(create(fmt.Sprintf("/service/%s-instance-%05d", name, j)))
 					}
 				}
-				r.history = History{} // The history has its own limit, so exclude it.
+				r.eventBuffer = EventBuffer{} // The event buffer has its own limit, so exclude it.
 				r.Machine = FromState(r.State())
 				b.ReportMetric(float64(liveHeap()-before)/(sessions*LegacySessionEphemerals), "heap-B/znode")
 				runtime.KeepAlive(r)
@@ -122,10 +122,10 @@ func BenchmarkSetAmongWatches(b *testing.B) {
 	}
 }
 
-// BenchmarkHistoryAfter reads a full history from its start.
-func BenchmarkHistoryAfter(b *testing.B) {
-	var h History
-	for z := range Zxid(MaxHistoryRecords) {
+// BenchmarkEventBufferAfter reads a full event buffer from its start.
+func BenchmarkEventBufferAfter(b *testing.B) {
+	var h EventBuffer
+	for z := range Zxid(MaxEventBufferRecords) {
 		h.add(&Record{Zxid: z + 1, Events: []Event{{Type: NodeDataChanged, Path: path("/service-0001/instance-0001")}}}, &defaultRetention)
 	}
 	b.ReportAllocs()
@@ -135,9 +135,9 @@ func BenchmarkHistoryAfter(b *testing.B) {
 		for range records {
 			n++
 		}
-		if n != MaxHistoryRecords {
-			b.Fatalf("read %d records, want MaxHistoryRecords", n)
+		if n != MaxEventBufferRecords {
+			b.Fatalf("read %d records, want MaxEventBufferRecords", n)
 		}
 	}
-	b.ReportMetric(float64(h.Bytes())/MaxHistoryRecords, "B/record")
+	b.ReportMetric(float64(h.Bytes())/MaxEventBufferRecords, "B/record")
 }

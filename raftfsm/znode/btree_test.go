@@ -188,7 +188,7 @@ func TestPackedLeavesUseFewObjectsAndReleaseObsoleteRecords(t *testing.T) {
 	empty := heap()
 	r := packedRig(t, znodes)
 	check := func(when string) {
-		r.history.resetTo(r.zxid) // The event buffer has its own limit.
+		r.eventBuffer.resetTo(r.zxid) // The event buffer has its own limit.
 		now := heap()
 		if used := int64(now.HeapAlloc - empty.HeapAlloc); used > r.State().Size() {
 			t.Errorf("%s, the state uses %d bytes, want at most its Size() of %d", when, used, r.State().Size())

@@ -71,7 +71,7 @@ type decoder struct {
 	sessions   *Sessions
 	ephemerals []*Znode // checked against their owners once the sessions have been read
 	acls       []acl.List
-	aclEvents  bool // whether any event in the history involves an ACL
+	aclEvents  bool // whether any event in the event buffer involves an ACL
 }
 
 func (d *decoder) state() (*State, error) {
@@ -99,17 +99,17 @@ func (d *decoder) state() (*State, error) {
 	if err := d.endChildren(); err != nil {
 		return nil, err
 	}
-	s := &State{Zxid: zxid, Time: time, Lineage: h.Lineage, Tree: d.tree, Sessions: d.sessions, History: History{floor: zxid}}
-	s.History.tail = chunk{base: zxid, last: zxid}
+	s := &State{Zxid: zxid, Time: time, Lineage: h.Lineage, Tree: d.tree, Sessions: d.sessions, Events: EventBuffer{floor: zxid}}
+	s.Events.tail = chunk{base: zxid, last: zxid}
 	if d.version > 1 {
 		if err := d.sessionTable(zxid, time); err != nil {
 			return nil, err
 		}
-		h, err := d.history(zxid)
+		h, err := d.eventBuffer(zxid)
 		if err != nil {
 			return nil, err
 		}
-		s.History = *h
+		s.Events = *h
 	}
 	if d.version > 2 {
 		if err := d.outcomes(s); err != nil {
@@ -117,7 +117,7 @@ func (d *decoder) state() (*State, error) {
 		}
 	}
 	if d.version > formatOutcomes {
-		if err := d.restored(&s.History); err != nil {
+		if err := d.restored(&s.Events); err != nil {
 			return nil, err
 		}
 	}
@@ -450,7 +450,7 @@ func (d *decoder) rules(s *State) error {
 	case rules == 0 && d.version < formatACLs:
 		return corrupt("the rules section must not name the first rules in this format")
 	case d.aclEvents && rules < uint64(Version5Rules):
-		return corrupt("the history contains ACLs, which rules version %d does not support", rules)
+		return corrupt("the event buffer contains ACLs, which rules version %d does not support", rules)
 	case rules > uint64(NewestRules):
 		return fmt.Errorf("%w: rules version %d is newer than the supported version %d", ErrLaterFormat, rules, NewestRules)
 	case (rules >= uint64(Version7Rules)) != (d.version >= formatLabels), (rules >= uint64(Version8Rules)) != (d.version >= formatOptional),
@@ -469,7 +469,7 @@ func (d *decoder) rules(s *State) error {
 			return corrupt("invalid spent watch: %v", err)
 		}
 		if (w.Mode == AnyWatch) != (w.Type == 0) || w.Mode == AnyWatch && !w.Path.IsRoot() || d.sessions.Get(w.Owner) == nil ||
-			w.Zxid <= Zxid(w.Owner) || w.Zxid > s.History.floor || last != nil && !lessSpent(*last, w) {
+			w.Zxid <= Zxid(w.Owner) || w.Zxid > s.Events.floor || last != nil && !lessSpent(*last, w) {
 			return corrupt("the spent watch of session %s on %s is invalid", w.Owner, w.Path)
 		}
 		d.sessions.keepSpent(w)

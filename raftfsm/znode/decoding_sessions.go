@@ -147,17 +147,17 @@ func (d *decoder) count(limit uint64) uint64 {
 	return n
 }
 
-// history reads the history section and validates every record.
-func (d *decoder) history(newest Zxid) (*History, error) {
-	if err := d.section(sectionHistory); err != nil {
+// eventBuffer reads the section of the event buffer and validates every record.
+func (d *decoder) eventBuffer(newest Zxid) (*EventBuffer, error) {
+	if err := d.section(sectionEvents); err != nil {
 		return nil, err
 	}
-	h := &History{floor: Zxid(d.num())}
+	h := &EventBuffer{floor: Zxid(d.num())}
 	at, limits := h.floor, defaultRetention
 	if d.version >= formatDigest {
 		limits.largeEventBytes = MaxLargeRecordBytes
 	}
-	full := d.count(MaxHistoryRecords)
+	full := d.count(MaxEventBufferRecords)
 	for i := uint64(0); i <= full; i++ {
 		c, err := d.chunk(at, newest)
 		if err != nil {
@@ -168,11 +168,11 @@ func (d *decoder) history(newest Zxid) (*History, error) {
 		h.records += c.records
 		h.large += c.largeBytes()
 		if !h.within(&limits) {
-			return nil, corrupt("the history exceeds its size limit")
+			return nil, corrupt("the event buffer exceeds its size limit")
 		}
 		switch {
 		case i < full && c.records == 0:
-			return nil, corrupt("a history chunk is empty")
+			return nil, corrupt("a chunk of the event buffer is empty")
 		case i < full:
 			h.full = append(h.full, *c)
 		default:
@@ -182,13 +182,13 @@ func (d *decoder) history(newest Zxid) (*History, error) {
 	return h, d.bad
 }
 
-// restored reads the zxid of the last restore. A restore resets the history, so the zxid cannot be above its floor.
-func (d *decoder) restored(h *History) error {
+// restored reads the zxid of the last restore. A restore resets the event buffer, so the zxid cannot be above its floor.
+func (d *decoder) restored(h *EventBuffer) error {
 	if err := d.section(sectionRestored); err != nil {
 		return err
 	}
 	if h.restored = Zxid(d.num()); d.bad == nil && (h.restored == 0 && d.version < formatRules || h.restored > h.floor) {
-		return corrupt("the last restore at zxid %d is after the start of the history at zxid %d", h.restored, h.floor)
+		return corrupt("the last restore at zxid %d is after the start of the event buffer at zxid %d", h.restored, h.floor)
 	}
 	return d.bad
 }
@@ -209,16 +209,16 @@ func (d *decoder) chunk(at, newest Zxid) (*chunk, error) {
 		left -= len(b)
 	}
 	if c.base != at || at > newest {
-		return nil, corrupt("the history jumps from zxid %d to %d", at, c.base)
+		return nil, corrupt("the event buffer jumps from zxid %d to %d", at, c.base)
 	}
 	last, records, acls, ok := checkRecords(c.b, c.base, newest)
 	if !ok || c.last != last || c.records != records || acls && d.version < formatACLs {
-		return nil, corrupt("the history after zxid %d is invalid", at)
+		return nil, corrupt("the event buffer after zxid %d is invalid", at)
 	}
 	d.aclEvents = d.aclEvents || acls
 	c.reindex()
 	if c.spending > 0 && d.version < formatRules {
-		return nil, corrupt("the history after zxid %d requires a newer format version", at)
+		return nil, corrupt("the event buffer after zxid %d requires a newer format version", at)
 	}
 	return c, nil
 }

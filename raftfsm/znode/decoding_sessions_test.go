@@ -38,7 +38,7 @@ func (p parts) in(version byte) []byte {
 	if p.chunks == nil {
 		p.chunks = [][]byte{part(p.floor, p.floor, 0)}
 	}
-	b = appendNums(append(b, sectionHistory), p.floor, uint64(len(p.chunks)-1))
+	b = appendNums(append(b, sectionEvents), p.floor, uint64(len(p.chunks)-1))
 	b = append(b, slices.Concat(p.chunks...)...)
 	if version > 2 {
 		b = appendNums(append(b, sectionOutcomes), uint64(len(p.outcomes)))
@@ -156,12 +156,12 @@ func TestTheDecoderValidatesSessions(t *testing.T) {
 		{"a watch mode that overflows a byte", false, parts{live: [][]byte{ann}, watches: [][]byte{watching(2, 257, "/")}}},
 		{"a watch at an invalid path", false, parts{live: [][]byte{ann}, watches: [][]byte{watching(2, 1, "/a/")}}},
 
-		{"a history", true, parts{floor: 3, chunks: [][]byte{part(3, 5, 2, record(1, 1, set), record(1, 1, set)), part(5, 9, 1, record(4, 1, set))}}},
-		{"a history that begins now", true, parts{floor: 9}},
-		{"a history from the future", false, parts{floor: 10}},
-		{"a history into the future", false, parts{floor: 3, chunks: [][]byte{part(3, 10, 1, record(7, 1, set))}}},
-		{"a history whose zxids wrap around", false, parts{floor: 3, chunks: [][]byte{part(3, 4, 2, record(math.MaxUint64, 1, set), record(2, 1, set))}}},
-		{"a history by large steps", false, parts{floor: 3, chunks: [][]byte{
+		{"an event buffer", true, parts{floor: 3, chunks: [][]byte{part(3, 5, 2, record(1, 1, set), record(1, 1, set)), part(5, 9, 1, record(4, 1, set))}}},
+		{"an event buffer that begins now", true, parts{floor: 9}},
+		{"an event buffer from the future", false, parts{floor: 10}},
+		{"an event buffer into the future", false, parts{floor: 3, chunks: [][]byte{part(3, 10, 1, record(7, 1, set))}}},
+		{"an event buffer whose zxids wrap around", false, parts{floor: 3, chunks: [][]byte{part(3, 4, 2, record(math.MaxUint64, 1, set), record(2, 1, set))}}},
+		{"an event buffer by large steps", false, parts{floor: 3, chunks: [][]byte{
 			part(3, 4, 3, record(math.MaxInt64, 1, set), record(math.MaxInt64, 1, set), record(3, 1, set))}}},
 		{"a gap between chunks", false, parts{floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, set)), part(6, 9, 1, record(3, 1, set))}}},
 		{"a gap at the start", false, parts{floor: 3, chunks: [][]byte{part(4, 5, 1, record(1, 1, set))}}},
@@ -208,8 +208,8 @@ func TestTheDecoderValidatesSessions(t *testing.T) {
 // The decoder rejects counts that exceed their limit or the remaining input.
 func TestTheDecoderRejectsExcessiveCounts(t *testing.T) {
 	good := parts{}.bytes()
-	at := bytes.Index(good, []byte{sectionSessions, 0, 0, 0, sectionHistory, 0, 0})
-	for i, most := range map[int]uint64{1: MaxSessions, 2: MaxTombstones, 3: MaxWatches, 6: MaxHistoryRecords, 10: MaxHistoryBytes, 12: MaxOutcomes} {
+	at := bytes.Index(good, []byte{sectionSessions, 0, 0, 0, sectionEvents, 0, 0})
+	for i, most := range map[int]uint64{1: MaxSessions, 2: MaxTombstones, 3: MaxWatches, 6: MaxEventBufferRecords, 10: MaxEventBufferBytes, 12: MaxOutcomes} {
 		for _, n := range []uint64{most, most + 1, math.MaxUint64} {
 			b := slices.Concat(good[:at+i], appendNums(nil, n), good[at+i+1:len(good)-4])
 			wantCorrupt(t, sealed(b), "the count at offset %d is %d", i, n)

@@ -186,7 +186,7 @@ func FuzzDecodeState(f *testing.F) {
 				t.Fatalf("%s: NumChildren() = %d, but Children() yields %d", n.Path(), n.NumChildren(), got)
 			}
 		}
-		checkHistory(t, &s.History)
+		checkEventBuffer(t, &s.Events)
 		first := encode(t, s)
 		again := decode(t, first)
 		if !bytes.Equal(encode(t, again), first) || again.Zxid != s.Zxid || again.Time != s.Time {

@@ -15,7 +15,7 @@ import (
 //	meta       zxid, time, number of znodes and, since version 9, the lineage
 //	znodes     in tree order
 //	sessions   live sessions, ended sessions and watches (since version 2)
-//	history    its chunks (since version 2)
+//	events     the chunks of the event buffer (since version 2)
 //	outcomes   stored outcomes of idempotent transactions (since version 3)
 //	restored   the zxid of the last restore (since version 4)
 //	rules      the rules in force and the retained spent watches (since version 5)
@@ -42,7 +42,7 @@ const (
 	sectionMeta     = 1
 	sectionZnodes   = 2
 	sectionSessions = 3
-	sectionHistory  = 4
+	sectionEvents   = 4
 	sectionOutcomes = 5
 	sectionRestored = 6
 	sectionRules    = 7
@@ -94,12 +94,12 @@ func (s *State) Encode(w io.Writer) error {
 		v.znode(n)
 	}
 	e.sessions(s.Sessions, s.formatVersion() >= formatLabels)
-	e.history(&s.History)
+	e.eventBuffer(&s.Events)
 	e.byte(sectionOutcomes)
 	e.outcomeQueue(s.Outcomes.queue(noClient))
 	if s.formatVersion() > formatOutcomes {
 		e.byte(sectionRestored)
-		e.num(uint64(s.History.restored))
+		e.num(uint64(s.Events.restored))
 	}
 	if s.formatVersion() >= formatRules {
 		e.rules(s)
@@ -140,7 +140,7 @@ func (s *State) formatVersion() byte {
 		return formatACLs
 	case s.Rules > Version2Rules:
 		return formatRules
-	case s.History.restored > 0:
+	case s.Events.restored > 0:
 		return formatRestored
 	}
 	return formatOutcomes
@@ -282,10 +282,10 @@ func (e *encoder) sessions(s *Sessions, labels bool) {
 	})
 }
 
-// history writes the records chunk by chunk. Chunk boundaries are part of the state, because they determine which
+// eventBuffer writes the records chunk by chunk. Chunk boundaries are part of the state, because they determine which
 // records are evicted together.
-func (e *encoder) history(h *History) {
-	e.byte(sectionHistory)
+func (e *encoder) eventBuffer(h *EventBuffer) {
+	e.byte(sectionEvents)
 	e.num(uint64(h.floor))
 	e.num(uint64(len(h.full)))
 	for i := range h.full {

@@ -46,7 +46,7 @@ func goldenHistory(t testing.TB) *rig {
 
 // empty returns the sections that follow the znodes in format 2, without sessions and with an empty event buffer at zxid.
 func empty(zxid uint64) []byte {
-	b := []byte{sectionSessions, 0, 0, 0, sectionHistory}
+	b := []byte{sectionSessions, 0, 0, 0, sectionEvents}
 	return appendNums(b, zxid, 0, zxid, zxid, 0, 0)
 }
 
@@ -79,16 +79,16 @@ func TestStateFormatOneIsRead(t *testing.T) {
 			t.Errorf("%s reads as %+v, want %+v", n.Path(), got, n)
 		}
 	}
-	if s.Sessions.Len() != 0 || s.History.Floor() != 5 || s.History.Len() != 0 {
-		t.Errorf("%d sessions, %d records after zxid %d, want no sessions and no records after zxid 5", s.Sessions.Len(), s.History.Len(), s.History.Floor())
+	if s.Sessions.Len() != 0 || s.Events.Floor() != 5 || s.Events.Len() != 0 {
+		t.Errorf("%d sessions, %d records after zxid %d, want no sessions and no records after zxid 5", s.Sessions.Len(), s.Events.Len(), s.Events.Floor())
 	}
 	if got, want := encode(t, s), inVersionThree(inVersionTwo(old, 5)); !bytes.Equal(got, want) {
 		t.Errorf("the state is encoded as\n%s\nwant\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	r.Machine = FromState(s)
 	r.wantNext("/a/n-", "/a/n-0000000003")
-	if _, whole := r.State().History.After(4); whole {
-		t.Error("History.After(4) claims to be complete, although format 1 has no history")
+	if _, whole := r.State().Events.After(4); whole {
+		t.Error("EventBuffer.After(4) claims to be complete, although format 1 has no event buffer")
 	}
 }
 
@@ -134,7 +134,7 @@ func TestStateFormatTwoIsRead(t *testing.T) {
 	r.wantNotified(ann.Owner, "NodeDataChanged /a")
 	r.wantNotified(bob.Owner, "NodeDataChanged /a")
 	r.wantCounts()
-	if got := after(t, &s.History, 0); !slices.Equal(got, []Zxid{1, 5, 10, 11, 12, 13}) {
+	if got := after(t, &s.Events, 0); !slices.Equal(got, []Zxid{1, 5, 10, 11, 12, 13}) {
 		t.Errorf("the event buffer has the zxids %v, want [1 5 10 11 12 13]", got)
 	}
 }
@@ -148,7 +148,7 @@ func TestTheInitialStateSurvivesEncodingAndDecoding(t *testing.T) {
 
 // znodesOf truncates an encoded state without sessions after its znodes.
 func znodesOf(b []byte) []byte {
-	return b[:bytes.LastIndex(b, []byte{sectionSessions, 0, 0, 0, sectionHistory})]
+	return b[:bytes.LastIndex(b, []byte{sectionSessions, 0, 0, 0, sectionEvents})]
 }
 
 // The encoding of a tree does not depend on the order of the creates in a transaction, but the event buffer records that

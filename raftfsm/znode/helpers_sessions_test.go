@@ -151,7 +151,7 @@ func (e Event) text() string {
 
 // last returns the record of the latest transaction, or nil if it had no events.
 func (r *rig) last() *Record {
-	h := r.State().History
+	h := r.State().Events
 	records, _ := h.After(r.Zxid() - 1)
 	for rec := range records {
 		return rec

@@ -131,7 +131,7 @@ func NewImportBuilder(zxid Zxid, timeouts map[uint64]int64, now int64) (*ImportB
 	}
 	ids := slices.Sorted(maps.Keys(timeouts))
 	s := &State{Zxid: max(zxid, Zxid(len(ids))+1), Rules: Version9Rules, Tree: emptyTree(), Sessions: newSessions()}
-	s.History.resetTo(s.Zxid)
+	s.Events.resetTo(s.Zxid)
 	s.Sessions.setImported(newImportedSessions(zxid, 1, ids))
 	for i, id := range ids {
 		o := Owner(i + 1)

@@ -85,14 +85,14 @@ func TestVersion9RulesRaiseTheLimitOnEphemeralsPerSession(t *testing.T) {
 	}
 }
 
-// A record larger than MaxHistoryBytes evicts the earlier events under Version8Rules, but not under Version9Rules. Later
+// A record larger than MaxEventBufferBytes evicts the earlier events under Version8Rules, but not under Version9Rules. Later
 // writes evict that record at the same point with and without a restart.
 func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 	tier.Slow(t)
 	for rules, kept := range map[Rules]bool{Version8Rules: false, Version9Rules: true} {
 		r := newRigWith(t, rules)
 		r.open("ann")
-		for i := range MaxHistoryBytes/4000 + 1 {
+		for i := range MaxEventBufferBytes/4000 + 1 {
 			r.doInSession("ann", createEphemeral(fmt.Sprintf("/%04000d", i)))
 		}
 		before := r.Zxid()
@@ -100,7 +100,7 @@ func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 		r.do(CloseSessionOp(key("ann")))
 		r.do(create("/after"))
 		restarted := &rig{t, FromState(decode(t, r.encoded()))}
-		if _, whole := restarted.history.After(before); whole != kept {
+		if _, whole := restarted.eventBuffer.After(before); whole != kept {
 			t.Errorf("rules %d: the event buffer reaches back beyond the end of the session: %v, want %v", rules, whole, kept)
 		}
 		// A member that restarted evicts the record at the same position as one that did not.
@@ -108,12 +108,12 @@ func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 		for range 6 {
 			r.do(flood...)
 			restarted.do(flood...)
-			if r.history.floor != restarted.history.floor || r.history.large != restarted.history.large {
-				t.Fatalf("rules %d: the event buffer has floor = %d and large = %v, but %d and %v after a restart", rules, r.history.floor, r.history.large, restarted.history.floor, restarted.history.large)
+			if r.eventBuffer.floor != restarted.eventBuffer.floor || r.eventBuffer.large != restarted.eventBuffer.large {
+				t.Fatalf("rules %d: the event buffer has floor = %d and large = %v, but %d and %v after a restart", rules, r.eventBuffer.floor, r.eventBuffer.large, restarted.eventBuffer.floor, restarted.eventBuffer.large)
 			}
 		}
-		if r.history.Bytes() > MaxHistoryBytes {
-			t.Errorf("rules %d: the event buffer still has %d bytes, want at most MaxHistoryBytes", rules, r.history.Bytes())
+		if r.eventBuffer.Bytes() > MaxEventBufferBytes {
+			t.Errorf("rules %d: the event buffer still has %d bytes, want at most MaxEventBufferBytes", rules, r.eventBuffer.Bytes())
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 func TestTheEventBufferEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
 	limits := defaultRetention
 	limits.largeEventBytes = 20 << 20
-	var h History
+	var h EventBuffer
 	for z := range Zxid(4) {
 		h.add(wide(z+1, 9<<20), &limits)
 	}

@@ -38,7 +38,7 @@ func (n tally) note(m *Machine, r *Result, txn *Txn) {
 		n[fmt.Sprint("loaded ", r.Ops[i].Loaded)]++
 	}
 	s := m.State()
-	records, _ := s.History.After(s.Zxid - 1)
+	records, _ := s.Events.After(s.Zxid - 1)
 	for rec := range records {
 		n["notifications"] += len(rec.Told)
 		for _, e := range rec.Events {

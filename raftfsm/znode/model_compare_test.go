@@ -67,7 +67,7 @@ func compareState(t *rapid.T, m *Machine, model *naiveModel) {
 	s := m.State()
 	compareTree(t, s, model)
 	compareSessions(t, s.Sessions, model)
-	compareHistory(t, &s.History, model)
+	compareEventBuffer(t, &s.Events, model)
 	compareOutcomes(t, m, model)
 }
 
@@ -208,8 +208,8 @@ func compareSessions(t *rapid.T, s *Sessions, model *naiveModel) {
 	}
 }
 
-// compareHistory compares a random suffix of the history with the model, which never evicts records.
-func compareHistory(t *rapid.T, h *History, model *naiveModel) {
+// compareEventBuffer compares a random suffix of the event buffer with the model, which never evicts records.
+func compareEventBuffer(t *rapid.T, h *EventBuffer, model *naiveModel) {
 	floor := max(h.Floor(), Zxid(model.began))
 	want := model.records
 	for len(want) > 0 && want[0].zxid <= int64(floor) {

@@ -193,7 +193,7 @@ const minOutcomeChunkBytes = 256
 
 // outcomeQueue holds the outcomes of one client in the order of their expiry. A copy of the struct is immutable.
 //
-// Like the history, outcomes are stored encoded in chunks, so half a million of them put little load on the garbage
+// Like the event buffer, outcomes are stored encoded in chunks, so half a million of them put little load on the garbage
 // collector. The size of a chunk follows the size of the queue, so that a client with few outcomes wastes little memory.
 type outcomeQueue struct {
 	client clientKey

@@ -9,18 +9,18 @@ import (
 	"holt/tests/tier"
 )
 
-// stateWithNearlyFullHistory returns a state at zxid 200,000 whose history is close to its byte limit or its record limit.
-func stateWithNearlyFullHistory(bytes bool) *State {
+// stateWithNearlyFullEventBuffer returns a state at zxid 200,000 whose event buffer is close to its byte limit or its record limit.
+func stateWithNearlyFullEventBuffer(bytes bool) *State {
 	s := NewMachine().State()
 	s.Zxid = 200_000
-	s.History = History{}
+	s.Events = EventBuffer{}
 	if bytes {
-		for z := Zxid(1); s.History.Bytes() < MaxHistoryBytes-2*chunkBytes; z++ {
-			s.History.add(wide(z, chunkBytes-LegacyPathBytes), &defaultRetention)
+		for z := Zxid(1); s.Events.Bytes() < MaxEventBufferBytes-2*chunkBytes; z++ {
+			s.Events.add(wide(z, chunkBytes-LegacyPathBytes), &defaultRetention)
 		}
 	} else {
-		for z := Zxid(1); s.History.Len() < MaxHistoryRecords-5; z++ {
-			s.History.add(small(z), &defaultRetention)
+		for z := Zxid(1); s.Events.Len() < MaxEventBufferRecords-5; z++ {
+			s.Events.add(small(z), &defaultRetention)
 		}
 	}
 	return s
@@ -30,7 +30,7 @@ func stateWithNearlyFullHistory(bytes bool) *State {
 // is sometimes reloaded from a snapshot.
 func TestEventBufferEvictionIsDeterministic(t *testing.T) {
 	tier.Slow(t)
-	states := map[bool]*State{true: stateWithNearlyFullHistory(true), false: stateWithNearlyFullHistory(false)}
+	states := map[bool]*State{true: stateWithNearlyFullEventBuffer(true), false: stateWithNearlyFullEventBuffer(false)}
 	coverage := tally{}
 	property := func(t *rapid.T) {
 		byBytes := rapid.IntRange(0, 15).Draw(t, "by bytes") == 7
@@ -57,14 +57,14 @@ func TestEventBufferEvictionIsDeterministic(t *testing.T) {
 			}
 		}
 		compareState(t, m, model)
-		h := m.State().History
+		h := m.State().Events
 		if !bytes.Equal(rapidEncode(t, m.State()), rapidEncode(t, second.State())) {
 			t.Fatal("the reloaded machine diverged from the original")
 		}
-		if h.Len() > MaxHistoryRecords || h.Bytes() > MaxHistoryBytes {
-			t.Fatalf("the event buffer has %d records and %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
+		if h.Len() > MaxEventBufferRecords || h.Bytes() > MaxEventBufferBytes {
+			t.Fatalf("the event buffer has %d records and %d bytes, want at most MaxEventBufferRecords and MaxEventBufferBytes", h.Len(), h.Bytes())
 		}
-		if m.State().History.Floor() > begin.History.Floor() {
+		if m.State().Events.Floor() > begin.Events.Floor() {
 			coverage["evicted"]++
 		} else {
 			coverage["evicted nothing"]++
@@ -72,8 +72,8 @@ func TestEventBufferEvictionIsDeterministic(t *testing.T) {
 	}
 	coverage.check(t, property, 5, "evicted", "restored")
 	for _, s := range states {
-		if s.History.Floor() != 0 {
-			t.Errorf("after the evictions, a shared initial state has the floor %d, want 0", s.History.Floor())
+		if s.Events.Floor() != 0 {
+			t.Errorf("after the evictions, a shared initial state has the floor %d, want 0", s.Events.Floor())
 		}
 	}
 }

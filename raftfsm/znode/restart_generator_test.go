@@ -233,7 +233,7 @@ func (g *txnGenerator) batch() (ops []Op) {
 			ops = append(ops, op, DeleteOp(op.Path))
 		case 2:
 			ops = append(ops, PutOp(p, g.data()))
-		default: // The events of long paths fill the chunks of the event history.
+		default: // The events of long paths fill the chunks of the event buffer.
 			op := CreateOp(p.Child(strings.Repeat("n", 1500)), "", Persistent)
 			op.Parents = true
 			ops = append(ops, op, DeleteOp(op.Path))

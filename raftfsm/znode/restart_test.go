@@ -177,8 +177,8 @@ func (r *restartRun) noteCoverage(txn *Txn, result *Result, before, after *State
 		r.note(fmt.Sprint("an eviction from pool ", p), evicted)
 	}
 	limits := r.machine.retention
-	r.note("an eviction of a closed chunk of events", len(before.History.full) > 0 && after.History.floor > before.History.floor)
-	r.note("an eviction of all events", len(before.History.full) == 0 && after.History.floor > before.History.floor)
+	r.note("an eviction of a closed chunk of events", len(before.Events.full) > 0 && after.Events.floor > before.Events.floor)
+	r.note("an eviction of all events", len(before.Events.full) == 0 && after.Events.floor > before.Events.floor)
 	r.note("a spent watch", after.Sessions.spent.Len() > before.Sessions.spent.Len())
 	r.note("an expiry of outcomes", after.Outcomes.count < before.Outcomes.count && before.Outcomes.firstExpiry() < r.now)
 	r.note("outcomes of several clients", len(r.machine.outcomes.queues) > 2)
@@ -233,7 +233,7 @@ func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 	rng := rand.New(rand.NewPCG(seed, 47))
 	r := &restartRun{T: t, txnGenerator: txnGenerator{rng: rng, machine: NewMachine()}, restarted: NewMachine(), now: 1_700_000_000_000, seen: seen}
 	limits := retention{
-		eventBytes: pick(rng, 3000, 2*chunkBytes), eventRecords: pick(rng, 40, MaxHistoryRecords, MaxHistoryRecords),
+		eventBytes: pick(rng, 3000, 2*chunkBytes), eventRecords: pick(rng, 40, MaxEventBufferRecords, MaxEventBufferRecords),
 		outcomes: pick(rng, 3, 50), outcomeBytes: pick(rng, 1000, MaxOutcomeBytes), tombstones: pick(rng, 2, MaxTombstones),
 	}
 	rules := pick(rng, Version8Rules, Version10Rules, NewestRules, NewestRules)

@@ -69,9 +69,9 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 		}
 	}
 	s := r.State()
-	if s.History.Floor() != z || s.History.Len() != 0 || s.History.Restored() != z || s.Outcomes.Len() != 0 || s.Format() != 4 {
+	if s.Events.Floor() != z || s.Events.Len() != 0 || s.Events.Restored() != z || s.Outcomes.Len() != 0 || s.Format() != 4 {
 		t.Errorf("the event buffer has %d records, floor %d and Restored() = %d, and the state has %d outcomes and format %d; want 0, %d, %d, 0 and 4",
-			s.History.Len(), s.History.Floor(), s.History.Restored(), s.Outcomes.Len(), s.Format(), z, z)
+			s.Events.Len(), s.Events.Floor(), s.Events.Restored(), s.Outcomes.Len(), s.Format(), z, z)
 	}
 	if s.Sessions.Len()+s.Sessions.NumEphemerals()+s.Sessions.NumWatches()+len(s.Sessions.tombstones) != 0 {
 		t.Errorf("the restore kept %d sessions, %d ephemerals, %d watches and %d tombstones, want none", s.Sessions.Len(), s.Sessions.NumEphemerals(), s.Sessions.NumWatches(), len(s.Sessions.tombstones))
@@ -236,13 +236,13 @@ func TestTheRestoreIsInTheEncoding(t *testing.T) {
 	z := r.Zxid()
 	r.do(create("/after"))
 	b := r.encoded()
-	if s := decode(t, b); s.History.Restored() != z || b[len(stateMagic)] != formatRestored {
-		t.Errorf("Restored() = %d in format %d, want %d in format %d", s.History.Restored(), b[len(stateMagic)], z, formatRestored)
+	if s := decode(t, b); s.Events.Restored() != z || b[len(stateMagic)] != formatRestored {
+		t.Errorf("Restored() = %d in format %d, want %d in format %d", s.Events.Restored(), b[len(stateMagic)], z, formatRestored)
 	}
-	r.history.restored = r.history.floor + 1
-	wantCorrupt(t, r.encoded(), "a history from before the restore")
-	if l := newRigWithSessions(t).State().Lift(1000); l.History.Restored() != 0 {
-		t.Error("Lift() marked the history as restored")
+	r.eventBuffer.restored = r.eventBuffer.floor + 1
+	wantCorrupt(t, r.encoded(), "an event buffer from before the restore")
+	if l := newRigWithSessions(t).State().Lift(1000); l.Events.Restored() != 0 {
+		t.Error("Lift() marked the event buffer as restored")
 	}
 }
 
@@ -302,9 +302,9 @@ func TestStateFormatFourIsWritten(t *testing.T) {
 	if got := r.encoded(); !bytes.Equal(got, want) {
 		t.Errorf("the state is written as\n%s\nand not as the golden file says\n%s", hex.Dump(got), hex.Dump(want))
 	}
-	if s := decode(t, want); s.History.Restored() != r.Zxid()-1 || s.Sessions.Len() > 0 || s.Sessions.EndedByKey(key("ann")) == nil {
+	if s := decode(t, want); s.Events.Restored() != r.Zxid()-1 || s.Sessions.Len() > 0 || s.Sessions.EndedByKey(key("ann")) == nil {
 		t.Errorf("the golden file has Restored() = %d, %d live sessions and the tombstone %+v for ann, want %d, 0 and a tombstone",
-			s.History.Restored(), s.Sessions.Len(), s.Sessions.EndedByKey(key("ann")), r.Zxid()-1)
+			s.Events.Restored(), s.Sessions.Len(), s.Sessions.EndedByKey(key("ann")), r.Zxid()-1)
 	}
 }
 

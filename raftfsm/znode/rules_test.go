@@ -87,8 +87,8 @@ func TestTheRulesAreInTheState(t *testing.T) {
 			plain.Format(), bytes.Equal(encode(t, one.State()), encode(t, other.State())))
 	}
 	r.Restore(old)
-	if got := decode(t, r.encoded()); got.Rules != Version3Rules || got.History.Restored() != r.Zxid() {
-		t.Errorf("after restoring an old backup, rules = %d and Restored() = %d, want Version3Rules and %d", got.Rules, got.History.Restored(), r.Zxid())
+	if got := decode(t, r.encoded()); got.Rules != Version3Rules || got.Events.Restored() != r.Zxid() {
+		t.Errorf("after restoring an old backup, rules = %d and Restored() = %d, want Version3Rules and %d", got.Rules, got.Events.Restored(), r.Zxid())
 	}
 	checkDamageIsDetected(t, r.encoded())
 }

@@ -35,7 +35,7 @@ func (m *Machine) SetSettings(s Settings) {
 	if m.rules < SurplusBudgetRules {
 		s.SurplusBytes = 0
 	}
-	s.AwaitData = (s.AwaitData || m.settings.AwaitData) && m.rules >= AwaitDataRules && !hasData(m.tree, &m.history)
+	s.AwaitData = (s.AwaitData || m.settings.AwaitData) && m.rules >= AwaitDataRules && !hasData(m.tree, &m.eventBuffer)
 	if m.rules < Version8Rules || s == m.settings {
 		return
 	}
@@ -52,9 +52,9 @@ func (m *Machine) Settings() Settings { return m.settings }
 
 // HasData reports whether a znode has ever been written, or a seed, a restore or an import has completed. Sessions,
 // accounts, policies and quotas do not count. Once it is true, it is true for all later states.
-func (s *State) HasData() bool { return hasData(s.Tree, &s.History) }
+func (s *State) HasData() bool { return hasData(s.Tree, &s.Events) }
 
-func hasData(t *Tree, h *History) bool { return h.restored != 0 || t.wasWritten() }
+func hasData(t *Tree, h *EventBuffer) bool { return h.restored != 0 || t.wasWritten() }
 
 // wasWritten reports whether the tree shows a trace of a write.
 func (t *Tree) wasWritten() bool {

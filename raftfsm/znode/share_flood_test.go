@@ -24,8 +24,8 @@ func countReachable(pointers []weak.Pointer[byte]) (n int) {
 
 // The garbage collector frees large records once the event buffer has evicted them.
 func TestEvictedLargeRecordsAreFreed(t *testing.T) {
-	var h History
-	limits := retention{eventBytes: 100 * chunkBytes, eventRecords: MaxHistoryRecords}
+	var h EventBuffer
+	limits := retention{eventBytes: 100 * chunkBytes, eventRecords: MaxEventBufferRecords}
 	event := Event{Type: NodeDataChanged, Path: path(long(MaxPathBytes))}
 	add := func(events int) {
 		h.add(&Record{Zxid: h.tail.last + 1, Events: slices.Repeat([]Event{event}, events)}, &limits)
@@ -40,7 +40,7 @@ func TestEvictedLargeRecordsAreFreed(t *testing.T) {
 		records = append(records, weak.Make(&h.tail.b[0]))
 	}
 	if got := countReachable(records); got != h.Len() {
-		t.Errorf("%d large records are in memory, want the %d that the history holds", got, h.Len())
+		t.Errorf("%d large records are in memory, want the %d that the event buffer holds", got, h.Len())
 	}
 }
 
@@ -84,8 +84,8 @@ func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing
 	}
 	const enough = maxTold/(depth*sessions) + 1
 	r.do(slices.Repeat([]Op{leaf}, 2*enough)...)
-	if got := r.Fired(); got != enough*sessions || r.history.Floor() != r.Zxid() {
-		t.Errorf("the transaction caused %d notifications and left the event buffer with floor %d, want %d and %d", got, r.history.Floor(), enough*sessions, r.Zxid())
+	if got := r.Fired(); got != enough*sessions || r.eventBuffer.Floor() != r.Zxid() {
+		t.Errorf("the transaction caused %d notifications and left the event buffer with floor %d, want %d and %d", got, r.eventBuffer.Floor(), enough*sessions, r.Zxid())
 	}
 }
 

@@ -202,7 +202,7 @@ func TestTheSizeIsCloseToTheHeapThatAStateUses(t *testing.T) {
 		for i := range n {
 			r.Apply(next(i))
 		}
-		r.history.resetTo(r.zxid)
+		r.eventBuffer.resetTo(r.zxid)
 		used, size := heap()-before, r.liveBytes()
 		t.Logf("%s: %d bytes of heap and %d of size each", name, used/n, size/n)
 		if used > size*5/4 || used < size/3 {

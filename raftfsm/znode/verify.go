@@ -127,7 +127,7 @@ func (v *verifier) finish() error {
 	v.require(s.Policies.intact(), "policies")
 	v.require(s.Versions.policies.intact(), "former policies")
 	v.require(s.Accounts.intact(), "accounts")
-	v.require(s.History.intact(), "recent events")
+	v.require(s.Events.intact(), "recent events")
 	v.require(s.Outcomes.intact(), "stored outcomes")
 	if v.damaged != "" {
 		return fmt.Errorf("%w: the check of the %s failed at zxid %d", ErrDamagedState, v.damaged, s.Zxid)
@@ -199,13 +199,13 @@ func (t *Accounts) intact() bool {
 	return indexed && recounted.sum == t.sum
 }
 
-func (h *History) intact() bool {
-	for i := range h.full {
-		if !h.full[i].intact() {
+func (eb *EventBuffer) intact() bool {
+	for i := range eb.full {
+		if !eb.full[i].intact() {
 			return false
 		}
 	}
-	return h.tail.intact()
+	return eb.tail.intact()
 }
 
 func (c *chunk) intact() bool { return c.crc == crc32.Checksum(c.b, castagnoli) }

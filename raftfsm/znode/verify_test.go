@@ -72,7 +72,7 @@ func TestDamagedMemoryIsNeitherVerifiedNorSaved(t *testing.T) {
 		"a former policy":          func(r *rig) { r.versions.policies.entries[0].kind = hadPolicy },
 		"a policy":                 func(r *rig) { flipLastByte(r.policies.All()[0].Path.String()) },
 		"an account":               func(r *rig) { flipLastByte(r.accounts.Get("ann").PasswordHash) },
-		"a recent event":           func(r *rig) { r.history.tail.b[len(r.history.tail.b)/2] ^= 2 },
+		"a recent event":           func(r *rig) { r.eventBuffer.tail.b[len(r.eventBuffer.tail.b)/2] ^= 2 },
 		"a stored outcome":         func(r *rig) { r.outcomes.byWeight.first().tail[0] ^= 2 },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -119,7 +119,7 @@ type Told struct {
 	Spent Spent
 }
 
-// Record is the history's record of one transaction.
+// Record is the event buffer's record of one transaction.
 type Record struct {
 	Zxid Zxid
 	// Events are in op order. A parent has one NodeChildrenChanged event however many children changed, and it follows
@@ -142,7 +142,7 @@ func (s *Sessions) WatchOwners() iter.Seq[Owner] {
 	}
 }
 
-// SpentWatch is a one-shot watch that fired in a transaction that has since been evicted from the history. A client
+// SpentWatch is a one-shot watch that fired in a transaction that has since been evicted from the event buffer. A client
 // that was disconnected at the time would find neither the watch nor the event, so the SpentWatch is retained until the
 // session acknowledges it or ends. Until then it counts against the session's watch quota.
 //
@@ -186,13 +186,13 @@ func (r *Record) spent(yield func(SpentWatch) bool) bool {
 }
 
 // spent yields the one-shot watches that fired at zxids in (after, upTo], oldest first. It skips chunks that have none.
-func (h *History) spent(after, upTo Zxid) iter.Seq[SpentWatch] {
+func (eb *EventBuffer) spent(after, upTo Zxid) iter.Seq[SpentWatch] {
 	return func(yield func(SpentWatch) bool) {
 		var r Record
-		for i := range len(h.full) + 1 {
-			c := &h.tail
-			if i < len(h.full) {
-				c = &h.full[i]
+		for i := range len(eb.full) + 1 {
+			c := &eb.tail
+			if i < len(eb.full) {
+				c = &eb.full[i]
 			}
 			if c.spending == 0 || c.last <= after {
 				continue
@@ -211,10 +211,10 @@ func (h *History) spent(after, upTo Zxid) iter.Seq[SpentWatch] {
 	}
 }
 
-// keepSpent retains the watches of live sessions that were spent in records that the history has just evicted. before
-// is the history before r was added; r itself may also have been evicted.
-func (m *Machine) keepSpent(before *History, r *Record) {
-	floor := m.history.floor
+// keepSpent retains the watches of live sessions that were spent in records that the event buffer has just evicted. before
+// is the event buffer before r was added; r itself may also have been evicted.
+func (m *Machine) keepSpent(before *EventBuffer, r *Record) {
+	floor := m.eventBuffer.floor
 	for w := range before.spent(0, floor) {
 		m.keepOneSpent(w)
 	}
@@ -237,7 +237,7 @@ func (m *Machine) keepOneSpent(w SpentWatch) {
 			c.watches++
 		}
 	}
-	w.Path = Path{strings.Clone(w.Path.String())} // Do not keep the history chunk in memory.
+	w.Path = Path{strings.Clone(w.Path.String())} // Do not keep the event buffer's chunk in memory.
 	t.keepSpent(w)
 }
 
@@ -312,7 +312,7 @@ func (s *State) SpentSince(o Owner, after Zxid) (events []Event, whole bool) {
 			last[w.Watch] = w
 		}
 	}
-	for w := range s.History.spent(max(after, s.History.floor), s.Zxid) {
+	for w := range s.Events.spent(max(after, s.Events.floor), s.Zxid) {
 		if w.Owner == o {
 			last[w.Watch] = w
 		}

@@ -329,21 +329,21 @@ func flood(t testing.TB, m *Machine) {
 	for len(ops) < BatchOps {
 		ops = append(ops, CreateOp(far, "", Persistent), DeleteOp(far))
 	}
-	for range MaxHistoryBytes/(BatchOps*LegacyPathBytes) + 2 {
+	for range MaxEventBufferBytes/(BatchOps*LegacyPathBytes) + 2 {
 		if r := m.Apply(transaction(ops)); r.Code != OK {
 			t.Fatalf("a write of the flood = %s, want ok", r.Code)
 		}
 	}
-	if floor := m.history.Floor(); floor < before {
+	if floor := m.eventBuffer.Floor(); floor < before {
 		t.Fatalf("the event buffer's floor is %d after the flood, want at least %d", floor, before)
 	}
 }
 
-// resetHistory empties the event buffer, as a recovery does. It is much faster than flood.
-func resetHistory(m *Machine) {
-	before := m.history
+// resetEventBuffer empties the event buffer, as a recovery does. It is much faster than flood.
+func resetEventBuffer(m *Machine) {
+	before := m.eventBuffer
 	m.zxid++
-	m.history.resetTo(m.zxid)
+	m.eventBuffer.resetTo(m.zxid)
 	m.keepSpent(&before, &Record{Zxid: m.zxid})
 }
 
@@ -423,14 +423,14 @@ func TestSpentWatchEventsOutliveTheEventBuffer(t *testing.T) {
 					naive.addEvent(m.Zxid(), NodeChildrenChanged, "/")
 				}
 			case 9:
-				resetHistory(m)
-				resetHistory(second)
+				resetEventBuffer(m)
+				resetEventBuffer(second)
 				coverage["event buffer reset"]++
 			case 10:
 				upTo := Zxid(rapid.Uint64Range(0, uint64(m.Zxid())).Draw(t, "up to"))
 				if do(sessionTxn(name, HeardOp(upTo))) {
 					naive.spent = slices.DeleteFunc(naive.spent, func(w SpentWatch) bool {
-						return w.Owner == names[name] && w.Zxid <= upTo && w.Zxid <= m.history.Floor()
+						return w.Owner == names[name] && w.Zxid <= upTo && w.Zxid <= m.eventBuffer.Floor()
 					})
 				}
 			case 11:

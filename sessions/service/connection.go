@@ -22,7 +22,7 @@ type Connection struct {
 	Watches    []znode.Watch
 }
 
-// AwaitChange waits for a state after the zxid z, on behalf of the member itself. The state's History has the events in
+// AwaitChange waits for a state after the zxid z, on behalf of the member itself. The state's event buffer has the events in
 // between, which must be passed through View.CanReceive before they are sent to a client.
 func (s *Service) AwaitChange(ctx context.Context, z znode.Zxid) (*znode.State, error) {
 	return s.reader.StateAt(ctx, z+1)

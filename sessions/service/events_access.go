@@ -247,11 +247,11 @@ const (
 // lastEventBefore returns the last event of path before the transaction z, if it is recent. Records can only be decoded
 // forward, so the search goes back in steps.
 func (v View) lastEventBefore(path znode.Path, z znode.Zxid) (last znode.Event, found bool) {
-	floor := max(v.state.History.Floor(), z-min(z, maxEventSearch))
+	floor := max(v.state.Events.Floor(), z-min(z, maxEventSearch))
 	examined := 0
 	for upTo := z - 1; upTo > floor && !found && examined < maxEventSearch; {
 		after := upTo - min(upTo-floor, eventSearchStep)
-		records, _ := v.state.History.After(after)
+		records, _ := v.state.Events.After(after)
 		for r := range records {
 			if r.Zxid > upTo {
 				break

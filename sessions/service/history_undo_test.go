@@ -84,7 +84,7 @@ func (s *undoScene) undo(r RevertRequest) (*Revert, error) {
 	s.t.Helper()
 	state := *s.State()
 	if s.withoutEvents {
-		state.History = znode.History{}
+		state.Events = znode.EventBuffer{}
 	}
 	r.To = znode.AtZxid(r.Transaction - 1)
 	p := revertPlanner{RevertRequest: r, service: &Service{settings: Settings{}.withDefaults()}, now: newView(&state, &Caller{}), plan: &Revert{}}
@@ -464,7 +464,7 @@ func (h *modelHistory) record(s *undoScene) {
 	}
 	var written, deleted []znode.Path
 	if state.Zxid > 0 {
-		records, _ := state.History.After(state.Zxid - 1)
+		records, _ := state.Events.After(state.Zxid - 1)
 		for record := range records {
 			for _, e := range record.Events {
 				if e.Type != znode.NodeChildrenChanged {

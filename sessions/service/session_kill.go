@@ -133,7 +133,7 @@ func (s *Service) EndedByRestore(ctx context.Context, keys ...znode.SessionKey) 
 			return false, err
 		}
 	}
-	restored := state.History.Restored()
+	restored := state.Events.Restored()
 	return slices.ContainsFunc(keys, func(key znode.SessionKey) bool {
 		end := state.Sessions.EndedByKey(key)
 		// The state names only the last restore. An earlier one is recognized by having lifted the zxid past the clock.

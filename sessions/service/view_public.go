@@ -35,7 +35,7 @@ func (v View) Guarded() bool { return v.state.Guarded() || v.selection != nil }
 func (v View) VersionsSince() znode.Moment { return v.state.Versions.Since() }
 
 // EventsFloor returns the zxid after which all events are still known.
-func (v View) EventsFloor() znode.Zxid { return v.state.History.Floor() }
+func (v View) EventsFloor() znode.Zxid { return v.state.Events.Floor() }
 
 // ZooKeeperID returns the ID by which ZooKeeper's clients know the session o, or 0 for the zero Owner.
 func (v View) ZooKeeperID(o znode.Owner) uint64 { return v.state.Sessions.ZooKeeperID(o) }
@@ -44,7 +44,7 @@ func (v View) ZooKeeperID(o znode.Owner) uint64 { return v.state.Sessions.ZooKee
 func (v View) Imported(o znode.Owner) bool { return v.state.Sessions.Imported(o) }
 
 // RestoredAt returns the zxid of the last restore, or 0 if there has been none.
-func (v View) RestoredAt() znode.Zxid { return v.state.History.Restored() }
+func (v View) RestoredAt() znode.Zxid { return v.state.Events.Restored() }
 
 // Lineage returns the lineage of the cluster, or 0 if it has none yet.
 func (v View) Lineage() znode.Lineage { return v.state.Lineage }

@@ -90,8 +90,8 @@ var abuses = []abuse{
 			c.watch(c.must("POST", "/v1/sessions", "").field("id"), c.home, "persistent")
 		}
 		c.txn(slices.Repeat([]string{`{"op":"set","path":"` + c.home + `","data":""}`}, events)...)
-		if state := c.w.state(); state.History.Floor() != state.Zxid {
-			c.w.t.Fatalf("the history starts at zxid %d, want it to be empty at %d", state.History.Floor(), state.Zxid)
+		if state := c.w.state(); state.Events.Floor() != state.Zxid {
+			c.w.t.Fatalf("the event buffer starts at zxid %d, want it to be empty at %d", state.Events.Floor(), state.Zxid)
 		}
 	}},
 }

@@ -173,13 +173,13 @@ type Witness struct {
 func (w *Witness) Publish(s *znode.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.sawFloor(s.Zxid, s.History.Floor())
+	w.sawFloor(s.Zxid, s.Events.Floor())
 	if s.Zxid <= w.last {
 		return
 	}
-	records, whole := s.History.After(w.last)
+	records, whole := s.Events.After(w.last)
 	if !whole {
-		w.gapErr = fmt.Errorf("truth: the transactions after %d were not observed, and the history at %d begins at %d", w.last, s.Zxid, s.History.Floor())
+		w.gapErr = fmt.Errorf("truth: the transactions after %d were not observed, and the event buffer at %d begins at %d", w.last, s.Zxid, s.Events.Floor())
 		return
 	}
 	for r := range records {

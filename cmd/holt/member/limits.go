@@ -25,7 +25,7 @@ const (
 	// fileSpare is the number of file descriptors needed for the log, snapshots, peers and the HTTP server itself.
 	fileSpare = 256
 	// baseMemory covers the program, the heap headroom and full internal queues, in bytes.
-	baseMemory = 64<<20 + raftfsm.MaxProposalBytes + watch.MaxPendingBytes + znode.MaxHistoryBytes + znode.MaxOutcomeBytes
+	baseMemory = 64<<20 + raftfsm.MaxProposalBytes + watch.MaxPendingBytes + znode.MaxEventBufferBytes + znode.MaxOutcomeBytes
 	// streamMemory is the memory used by one stream and its connection, in bytes.
 	streamMemory = 38 << 10
 	// znodeMemory is the memory used by one znode, excluding its data, in bytes.

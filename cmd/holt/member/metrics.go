@@ -263,7 +263,7 @@ var nodeGauges = []nodeMetric{
 	gauge("holt_session_watches", "Number of watches registered by sessions.", func(r *reading) float64 { return float64(r.Watches) }),
 	gauge("holt_session_leases", "Number of session leases that this member tracks as leader, or 0 on other members.",
 		func(r *reading) float64 { return float64(r.leases.Kept) }),
-	gauge("holt_history_records", "Number of transactions in the history from which event streams can resume.", func(r *reading) float64 { return float64(r.History) }),
+	gauge("holt_history_records", "Number of transactions in the event buffer, from which event streams can resume.", func(r *reading) float64 { return float64(r.Events) }),
 	gauge("holt_writes_waiting", "Number of writes from this member's clients that are waiting for their outcome.",
 		func(r *reading) float64 { return float64(r.Proposals) }),
 	gauge("holt_snapshot_timestamp_seconds", "Unix time at which this member's newest snapshot was written, or 0 if there is none.",

@@ -106,7 +106,7 @@ func (m *member) listenForZooKeeper() (net.Listener, error) {
 		if err != nil {
 			return 0
 		}
-		return state.History.Restored()
+		return state.Events.Restored()
 	})
 	m.log.Info("HOLT_ZOOKEEPER_AWAIT_IMPORT keeps the ZooKeeper port closed unless the tree comes from 'holt import --exact' or a restore")
 	return m.deferredPort, nil

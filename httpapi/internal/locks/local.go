@@ -26,7 +26,7 @@ const (
 // queueCache keeps the queues of large locks, so that a request does not have to read all children of a lock. The
 // tree sorts children by name, which is not the queue order.
 //
-// A cached queue is brought up to date from the state's history when it is used. The cache needs no goroutine or
+// A cached queue is brought up to date from the state's event buffer when it is used. The cache needs no goroutine or
 // subscription, and nothing in it is replicated.
 type queueCache struct {
 	mu     sync.Mutex // guards byLock
@@ -40,7 +40,7 @@ type cachedQueue struct {
 	mu       sync.Mutex   // guards the fields below
 	queue    *queue.Queue // never modified once stored; nil before the first use
 	pzxid    znode.Zxid   // the last change to the lock's children that queue includes
-	restored znode.Zxid   // History.Restored of the state that queue was read from
+	restored znode.Zxid   // Events.Restored of the state that queue was read from
 }
 
 // currentQueue returns this member's current state and the queue of a lock in that state.
@@ -69,7 +69,7 @@ func (t *Table) queueAt(s *znode.State, lock znode.Path) *queue.Queue {
 		t.queues.forget(lock)
 		return readQueue(s, lock)
 	}
-	pzxid, restored := n.Stat().Pzxid, s.History.Restored()
+	pzxid, restored := n.Stat().Pzxid, s.Events.Restored()
 	c := t.queues.get(s, lock)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,11 +79,11 @@ func (t *Table) queueAt(s *znode.State, lock znode.Path) *queue.Queue {
 	case c.pzxid == pzxid:
 		return c.queue
 	case c.pzxid < pzxid:
-		q = patchQueue(c.queue, s, n, &s.History, c.pzxid, pzxid)
+		q = patchQueue(c.queue, s, n, &s.Events, c.pzxid, pzxid)
 	default:
-		// A concurrent request has already advanced the cache beyond s. Only a later state has the history to go back.
+		// A concurrent request has already advanced the cache beyond s. Only a later state has the events to go back.
 		if latest, err := t.service.Current(nil); err == nil && latest.Zxid >= c.pzxid {
-			q = patchQueue(c.queue, s, n, &latest.Unchecked().History, pzxid, c.pzxid)
+			q = patchQueue(c.queue, s, n, &latest.Unchecked().Events, pzxid, c.pzxid)
 		}
 	}
 	if q == nil {
@@ -115,11 +115,11 @@ func addEntry(q *queue.Queue, child *znode.Znode) {
 }
 
 // patchQueue returns the queue of a lock in state s, given a queue that differs from it by the transactions after
-// zxid from, up to and including zxid to. The history supplies only the names that changed; their state is read from s,
-// so the patch works in either direction. It returns nil if the history is incomplete or a rebuild is cheaper.
-func patchQueue(base *queue.Queue, s *znode.State, lock *znode.Znode, history *znode.History, from, to znode.Zxid) *queue.Queue {
-	const recordsPerChild = 8 // skipping this many history records costs about as much as inserting one entry
-	records, complete := history.After(from)
+// zxid from, up to and including zxid to. The event buffer supplies only the names that changed; their state is read from s,
+// so the patch works in either direction. It returns nil if the event buffer is incomplete or a rebuild is cheaper.
+func patchQueue(base *queue.Queue, s *znode.State, lock *znode.Znode, events *znode.EventBuffer, from, to znode.Zxid) *queue.Queue {
+	const recordsPerChild = 8 // skipping this many records costs about as much as inserting one entry
+	records, complete := events.After(from)
 	if !complete || uint64(to-from) > recordsPerChild*uint64(lock.NumChildren()) {
 		return nil
 	}

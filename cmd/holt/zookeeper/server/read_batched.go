@@ -100,7 +100,7 @@ func (x *executor) answerRead(r *batchedRead) error {
 // first of them for this connection alone, and sets each watch when the replay reaches its view. The index must be at the
 // zxid of state, and the connection must not have sent any of those events.
 func (ix *watchIndex) addInThePastLocked(c *conn, reads []*batchedRead, state *znode.State) {
-	records, whole := state.History.After(reads[0].view.Zxid)
+	records, whole := state.Events.After(reads[0].view.Zxid)
 	if whole {
 		ix.replayFor = c
 		defer func() { ix.replayFor = nil }()

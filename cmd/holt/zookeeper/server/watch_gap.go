@@ -2,11 +2,11 @@ package server
 
 import "holt/raftfsm/znode"
 
-// maxGapScan limits the znodes that are examined for all recursive watches after one gap in the history. A subtree that
+// maxGapScan limits the znodes that are examined for all recursive watches after one gap in the event buffer. A subtree that
 // cannot be examined counts as changed.
 const maxGapScan = 200_000
 
-// gap is a range of transactions whose events the history no longer holds. One client can cause a gap, with a burst of
+// gap is a range of transactions whose events the event buffer no longer holds. One client can cause a gap, with a burst of
 // large transactions, so it must not disconnect the clients whose watches it does not concern.
 type gap struct {
 	since    znode.Zxid   // the zxid before the first lost transaction
@@ -33,7 +33,7 @@ func (ix *watchIndex) closeAffectedWatchers(since znode.Zxid, state *znode.State
 // mayHaveFired reports whether a transaction in the gap may have triggered a watch. Every change leaves its zxid in the
 // mzxid of its znode or in the pzxid of the parent, and a deleted parent leaves it further up.
 func (g *gap) mayHaveFired(key watchKey) bool {
-	if g.state.History.Restored() > g.since {
+	if g.state.Events.Restored() > g.since {
 		return true // The zxids of a restored tree say nothing about what has changed.
 	}
 	path := znode.MustPath(key.path)

@@ -41,7 +41,7 @@ func TestAnEventBufferGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *te
 		}
 		g := gap{since: since, state: machine.State()}
 		var events []znode.Event
-		records, _ := g.state.History.After(since)
+		records, _ := g.state.Events.After(since)
 		for r := range records {
 			events = append(events, r.Events...)
 		}

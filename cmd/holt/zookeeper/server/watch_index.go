@@ -72,7 +72,7 @@ func compareEvents(a, b event) int {
 	return cmp.Or(cmp.Compare(a.zxid, b.zxid), cmp.Compare(a.rank, b.rank))
 }
 
-// watchIndex holds the watches of all connections and fires them from the history of the state.
+// watchIndex holds the watches of all connections and fires them from the event buffer of the state.
 //
 // The index is always at one zxid: it has queued the events up to there, and a new watch fires only for later changes.
 // Server.followState keeps it current. An executor that is ahead of the index advances it itself and does not wait.
@@ -105,7 +105,7 @@ func (ix *watchIndex) advanceLocked(state *znode.State) {
 		return
 	}
 	if ix.count > 0 {
-		if records, whole := state.History.After(position); whole {
+		if records, whole := state.Events.After(position); whole {
 			for r := range records {
 				ix.fireRecord(r)
 			}
@@ -155,7 +155,7 @@ func (ix *watchIndex) nextNotified() (c *conn) {
 	return c
 }
 
-// fireRecord fires the watches for one transaction, in ZooKeeper's order. The history has one NodeChildrenChanged for
+// fireRecord fires the watches for one transaction, in ZooKeeper's order. The event buffer has one NodeChildrenChanged for
 // each parent, whereas ZooKeeper sends one right after each creation and deletion.
 func (ix *watchIndex) fireRecord(r *znode.Record) {
 	ix.parents = nil

@@ -146,7 +146,7 @@ func TestAConnectionIsClosedIfItsEventsAreLost(t *testing.T) {
 		// This is the state of a member that has installed a snapshot whose event buffer does not reach back far enough.
 		machine := znode.FromState(cluster.latest(0))
 		txn := znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}
-		for range znode.MaxHistoryRecords + 1 {
+		for range znode.MaxEventBufferRecords + 1 {
 			machine.Apply(&txn)
 		}
 		cluster.members[0].server.watches.catchUp(machine.State())
@@ -181,7 +181,7 @@ func TestAConnectionIsClosedIfTheEventsOfABatchedReadAreLost(t *testing.T) {
 		c, member := cluster.connect(0), cluster.members[0]
 		member.interceptNext(func(propose func() ([]*znode.Result, error)) ([]*znode.Result, error) {
 			results, err := propose()
-			for range znode.MaxHistoryRecords/command.MaxBatchTxns + 1 {
+			for range znode.MaxEventBufferRecords/command.MaxBatchTxns + 1 {
 				txns := slices.Repeat([]znode.Txn{{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}}, command.MaxBatchTxns)
 				must(member.node.ProposeAllUntil(t.Context(), txns, nil))
 			}

@@ -11,32 +11,32 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// Limits of the history. They are not configurable, because all members must retain the same records.
+// Limits of the event buffer. They are not configurable, because all members must retain the same records.
 const (
-	// MaxHistoryBytes limits the total size of the encoded records.
-	MaxHistoryBytes = 16 << 20
-	// MaxHistoryRecords limits the number of records.
-	MaxHistoryRecords = 100_000
+	// MaxEventBufferBytes limits the total size of the encoded records.
+	MaxEventBufferBytes = 16 << 20
+	// MaxEventBufferRecords limits the number of records.
+	MaxEventBufferRecords = 100_000
 	// MaxLargeRecordBytes is a separate budget, from Version9Rules on, for the chunks of more than largeChunkBytes. The
 	// record of a huge transaction, such as the end of a session with 200,000 ephemeral znodes, would otherwise evict all
 	// others and then itself, and every client with a watch would lose its place.
 	MaxLargeRecordBytes = 128 << 20
-	largeChunkBytes     = MaxHistoryBytes / 2
+	largeChunkBytes     = MaxEventBufferBytes / 2
 
 	// A chunk is closed once it reaches either limit. Records are evicted a whole chunk at a time.
 	chunkBytes   = 64 << 10
 	chunkRecords = 1024
 )
 
-// History holds the events of the most recent transactions: their paths and types, but no data. A History is immutable;
+// EventBuffer holds the events of the most recent transactions: their paths and types, but no data. An EventBuffer is immutable;
 // records appended later are not visible through it.
 //
 // Records are stored encoded in chunks, so 100,000 records put little load on the garbage collector and a snapshot only
 // has to copy bytes.
-type History struct {
+type EventBuffer struct {
 	full    []chunk
 	tail    chunk
-	floor   Zxid // the history is complete for all zxids above floor
+	floor   Zxid // the event buffer is complete for all zxids above floor
 	bytes   int
 	records int
 	large   int // the part of bytes that is in chunks of more than largeChunkBytes
@@ -45,7 +45,7 @@ type History struct {
 }
 
 // chunk holds encoded records. The zxid of the first record is relative to base. b is append-only, so the bytes visible
-// through an older History never change.
+// through an older EventBuffer never change.
 type chunk struct {
 	base, last Zxid
 	records    int
@@ -99,30 +99,30 @@ func (c *chunk) reindex() {
 	c.b, c.crc = whole.b, crc32.Checksum(whole.b, castagnoli)
 }
 
-// Floor returns the zxid after which the history is complete.
-func (h *History) Floor() Zxid { return h.floor }
+// Floor returns the zxid after which the event buffer is complete.
+func (eb *EventBuffer) Floor() Zxid { return eb.floor }
 
 // Restored returns the zxid of the last restore, or 0 if there was none. A client whose position is before that zxid
 // has seen a tree that no longer exists.
-func (h *History) Restored() Zxid { return h.restored }
+func (eb *EventBuffer) Restored() Zxid { return eb.restored }
 
 // Len returns the number of records.
-func (h *History) Len() int { return h.records }
+func (eb *EventBuffer) Len() int { return eb.records }
 
 // Bytes returns the total size of the encoded records.
-func (h *History) Bytes() int { return h.bytes }
+func (eb *EventBuffer) Bytes() int { return eb.bytes }
 
-// After returns an iterator over the records after z, oldest first. If the history does not reach back to z, it returns
+// After returns an iterator over the records after z, oldest first. If the event buffer does not reach back to z, it returns
 // nil and false. Each Record is valid only until the next one is yielded. Its paths remain valid, but keep their chunk
 // in memory.
-func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
-	if z < h.floor {
+func (eb *EventBuffer) After(z Zxid) (records iter.Seq[*Record], whole bool) {
+	if z < eb.floor {
 		return nil, false
 	}
 	return func(yield func(*Record) bool) {
 		var r Record
-		for i := h.firstChunkAfter(z); i <= len(h.full); i++ {
-			at, b := h.chunkAt(i).seek(z)
+		for i := eb.firstChunkAfter(z); i <= len(eb.full); i++ {
+			at, b := eb.chunkAt(i).seek(z)
 			for len(b) > 0 {
 				b = r.decode(b, at)
 				at = r.Zxid
@@ -136,36 +136,36 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 
 // BytesAfter returns how many bytes After(z) decodes, including those of the earlier records that it skips. A record is
 // decoded as a whole, so this lets a reader avoid a large one.
-func (h *History) BytesAfter(z Zxid) int {
+func (eb *EventBuffer) BytesAfter(z Zxid) int {
 	size := 0
-	for i := h.firstChunkAfter(z); i <= len(h.full); i++ {
-		_, b := h.chunkAt(i).seek(z)
+	for i := eb.firstChunkAfter(z); i <= len(eb.full); i++ {
+		_, b := eb.chunkAt(i).seek(z)
 		size += len(b)
 	}
 	return size
 }
 
 // firstChunkAfter returns the index of the first chunk that ends after z, which is beyond the tail if there is none.
-func (h *History) firstChunkAfter(z Zxid) int {
-	return sort.Search(len(h.full)+1, func(i int) bool { return h.chunkAt(i).last > z })
+func (eb *EventBuffer) firstChunkAfter(z Zxid) int {
+	return sort.Search(len(eb.full)+1, func(i int) bool { return eb.chunkAt(i).last > z })
 }
 
 // chunkAt returns a chunk by its index. The tail follows the full chunks.
-func (h *History) chunkAt(i int) *chunk {
-	if i < len(h.full) {
-		return &h.full[i]
+func (eb *EventBuffer) chunkAt(i int) *chunk {
+	if i < len(eb.full) {
+		return &eb.full[i]
 	}
-	return &h.tail
+	return &eb.tail
 }
 
 // add appends a copy of r and evicts old records if necessary.
-func (h *History) add(r *Record, limits *retention) {
-	if h.tail.records >= chunkRecords || len(h.tail.b) >= chunkBytes {
-		h.full = append(h.full, h.tail)
+func (eb *EventBuffer) add(r *Record, limits *retention) {
+	if eb.tail.records >= chunkRecords || len(eb.tail.b) >= chunkBytes {
+		eb.full = append(eb.full, eb.tail)
 		// Preallocate the next chunk at about the same size. Growing it from zero would allocate five times as much.
-		h.tail = chunk{base: h.tail.last, last: h.tail.last, b: make([]byte, 0, min(len(h.tail.b), chunkBytes)+chunkBytes/64)}
+		eb.tail = chunk{base: eb.tail.last, last: eb.tail.last, b: make([]byte, 0, min(len(eb.tail.b), chunkBytes)+chunkBytes/64)}
 	}
-	t := &h.tail
+	t := &eb.tail
 	t.addSeekPoint()
 	before := len(t.b)
 	if size := r.eventBytes(); size > chunkBytes { // Growing step by step would copy a large record many times.
@@ -178,10 +178,10 @@ func (h *History) add(r *Record, limits *retention) {
 	if r.spends() {
 		t.spending++
 	}
-	h.records++
-	h.bytes += len(t.b) - before
-	h.large += t.largeBytes() // The chunk was small before, or it would have been closed.
-	h.trim(limits)
+	eb.records++
+	eb.bytes += len(t.b) - before
+	eb.large += t.largeBytes() // The chunk was small before, or it would have been closed.
+	eb.trim(limits)
 }
 
 // largeBytes returns the size of the chunk if it is a large one, and otherwise 0.
@@ -192,12 +192,12 @@ func (c *chunk) largeBytes() int {
 	return 0
 }
 
-// within reports whether the history is within the limits.
-func (h *History) within(limits *retention) bool {
-	if h.records > limits.eventRecords {
+// within reports whether the event buffer is within the limits.
+func (eb *EventBuffer) within(limits *retention) bool {
+	if eb.records > limits.eventRecords {
 		return false
 	}
-	return h.bytes <= limits.eventBytes || h.large <= limits.largeEventBytes && h.bytes-h.large <= limits.eventBytes
+	return eb.bytes <= limits.eventBytes || eb.large <= limits.largeEventBytes && eb.bytes-eb.large <= limits.eventBytes
 }
 
 // eventBytes returns a lower bound on the size of the encoded record that is cheap to compute.
@@ -215,36 +215,36 @@ func (r *Record) eventBytes() (size int) {
 }
 
 // resetTo discards all records and moves the floor to z. It is used for a transaction that cannot have a record.
-func (h *History) resetTo(z Zxid) {
-	*h = History{floor: z, tail: chunk{base: z, last: z}, restored: h.restored}
+func (eb *EventBuffer) resetTo(z Zxid) {
+	*eb = EventBuffer{floor: z, tail: chunk{base: z, last: z}, restored: eb.restored}
 }
 
-// trim evicts the oldest chunks until the history is within the limits.
-func (h *History) trim(limits *retention) {
-	for range len(h.full) + 1 {
-		if h.within(limits) {
+// trim evicts the oldest chunks until the event buffer is within the limits.
+func (eb *EventBuffer) trim(limits *retention) {
+	for range len(eb.full) + 1 {
+		if eb.within(limits) {
 			return
 		}
-		c := h.tail
-		if len(h.full) > 0 {
-			c, h.full = h.full[0], h.full[1:]
+		c := eb.tail
+		if len(eb.full) > 0 {
+			c, eb.full = eb.full[0], eb.full[1:]
 		} else {
-			h.tail = chunk{base: c.last, last: c.last}
+			eb.tail = chunk{base: c.last, last: c.last}
 		}
-		if len(c.b) > 2*chunkBytes { // The array behind full would keep the chunk in memory, and older histories still read it.
-			h.full = append([]chunk(nil), h.full...)
+		if len(c.b) > 2*chunkBytes { // The array behind full would keep the chunk in memory, and older event buffers still read it.
+			eb.full = append([]chunk(nil), eb.full...)
 		}
-		h.floor = c.last
-		h.bytes -= len(c.b)
-		h.large -= c.largeBytes()
-		h.records -= c.records
+		eb.floor = c.last
+		eb.bytes -= len(c.b)
+		eb.large -= c.largeBytes()
+		eb.records -= c.records
 	}
 }
 
-// clip returns a copy of h that can be appended to without affecting other histories that share its memory.
-func (h History) clip() History {
-	h.full, h.tail.b, h.tail.seekPoints = slices.Clip(h.full), slices.Clip(h.tail.b), slices.Clip(h.tail.seekPoints)
-	return h
+// clip returns a copy of eb that can be appended to without affecting other event buffers that share its memory.
+func (eb EventBuffer) clip() EventBuffer {
+	eb.full, eb.tail.b, eb.tail.seekPoints = slices.Clip(eb.full), slices.Clip(eb.tail.b), slices.Clip(eb.tail.seekPoints)
+	return eb
 }
 
 // Bits in the type byte of an encoded event.

@@ -13,7 +13,7 @@ import (
 )
 
 // after returns the zxids of the records after z.
-func after(t testing.TB, h *History, z Zxid) (zxids []Zxid) {
+func after(t testing.TB, h *EventBuffer, z Zxid) (zxids []Zxid) {
 	t.Helper()
 	records, whole := h.After(z)
 	if !whole {
@@ -25,9 +25,9 @@ func after(t testing.TB, h *History, z Zxid) (zxids []Zxid) {
 	return zxids
 }
 
-// History.After returns exactly the event buffer's later records for every zxid: within chunks, at their boundaries, and
+// EventBuffer.After returns exactly the event buffer's later records for every zxid: within chunks, at their boundaries, and
 // at transactions without events. The same holds after a snapshot.
-func TestHistoryAfterEveryZxid(t *testing.T) {
+func TestEventBufferAfterEveryZxid(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
 	var all []Zxid
@@ -41,16 +41,16 @@ func TestHistoryAfterEveryZxid(t *testing.T) {
 			all = append(all, r.do(set("/", "x")).Zxid)
 		}
 	}
-	h := r.State().History
+	h := r.State().Events
 	if len(h.full) != 2 || h.Len() != len(all) || h.Floor() != 0 {
 		t.Fatalf("%d chunks, %d records, floor %d, want 3 chunks, %d records and floor 0", len(h.full)+1, h.Len(), h.Floor(), len(all))
 	}
-	checkHistory(t, &h)
-	again := decode(t, r.encoded()).History
-	checkHistory(t, &again)
+	checkEventBuffer(t, &h)
+	again := decode(t, r.encoded()).Events
+	checkEventBuffer(t, &again)
 	for z := range r.Zxid() + 3 {
 		i, _ := slices.BinarySearch(all, z+1)
-		for _, h := range []*History{&h, &again} {
+		for _, h := range []*EventBuffer{&h, &again} {
 			if got := after(t, h, z); !slices.Equal(got, all[i:]) {
 				t.Fatalf("After(%d), reloaded = %t, yields the zxids %v, want %v", z, h == &again, got, all[i:])
 			}
@@ -58,14 +58,14 @@ func TestHistoryAfterEveryZxid(t *testing.T) {
 	}
 }
 
-// History.BytesAfter(z) is the number of bytes that a reader of the events after zxid z must decode. It is 0 at the end
+// EventBuffer.BytesAfter(z) is the number of bytes that a reader of the events after zxid z must decode. It is 0 at the end
 // of the event buffer. Elsewhere it includes a large record at z itself, because the reader must decode that record to
 // skip it.
 func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 	r := newRig(t)
 	before := r.do(set("/", "x")).Zxid
 	large := r.do(slices.Repeat([]Op{set("/", "x")}, 1000)...).Zxid
-	h := r.State().History
+	h := r.State().Events
 	if got := h.BytesAfter(before); got != h.Bytes() {
 		t.Errorf("BytesAfter() before the large record = %d, want %d", got, h.Bytes())
 	}
@@ -73,7 +73,7 @@ func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 		t.Errorf("BytesAfter() at the last record = %d, want 0", got)
 	}
 	r.do(set("/", "x"))
-	h = r.State().History
+	h = r.State().Events
 	if got := h.BytesAfter(large); got != h.Bytes() {
 		t.Errorf("BytesAfter() just after the large record = %d, want %d, because it is skipped by decoding it", got, h.Bytes())
 	}
@@ -84,7 +84,7 @@ func TestEventBufferIterationCanStopEarlyAndRestart(t *testing.T) {
 	for range 10 {
 		r.do(set("/", "x"))
 	}
-	h := r.State().History
+	h := r.State().Events
 	records, _ := h.After(3)
 	n := 0
 	for range 2 { // the sequence can be read again
@@ -101,7 +101,7 @@ func TestEventBufferIterationCanStopEarlyAndRestart(t *testing.T) {
 }
 
 func TestANewEventBufferIsEmpty(t *testing.T) {
-	h := newRig(t).State().History
+	h := newRig(t).State().Events
 	if got := after(t, &h, 0); got != nil || h.Len() != 0 || h.Bytes() != 0 || h.Floor() != 0 {
 		t.Errorf("a new event buffer has the zxids %v, %d records, %d bytes and floor %d, want it empty", got, h.Len(), h.Bytes(), h.Floor())
 	}
@@ -113,7 +113,7 @@ func TestPathsOfRecordsStayValid(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	r.do(remove("/a/b"), remove("/a"))
-	h := r.State().History
+	h := r.State().Events
 	var paths []Path
 	records, _ := h.After(0)
 	for rec := range records {
@@ -141,8 +141,8 @@ func wide(z Zxid, bytes int) *Record {
 	return &Record{Zxid: z, Events: slices.Repeat([]Event{{Type: NodeDataChanged, Path: p}}, bytes/(LegacyPathBytes+3))}
 }
 
-// checkHistory checks a history's totals, seek points and limits against its chunks.
-func checkHistory(t testing.TB, h *History) {
+// checkEventBuffer checks an event buffer's totals, seek points and limits against its chunks.
+func checkEventBuffer(t testing.TB, h *EventBuffer) {
 	t.Helper()
 	records, size, at := 0, 0, h.floor
 	for _, c := range append(slices.Clone(h.full), h.tail) {
@@ -164,8 +164,8 @@ func checkHistory(t testing.TB, h *History) {
 		t.Fatalf("the chunks hold %d records in %d bytes, but Len() = %d, Bytes() = %d and After() yields %d records",
 			records, size, h.Len(), h.Bytes(), len(after(t, h, h.Floor())))
 	}
-	if h.Len() > MaxHistoryRecords || h.Bytes() > MaxHistoryBytes {
-		t.Fatalf("there are %d records of %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
+	if h.Len() > MaxEventBufferRecords || h.Bytes() > MaxEventBufferBytes {
+		t.Fatalf("there are %d records of %d bytes, want at most MaxEventBufferRecords and MaxEventBufferBytes", h.Len(), h.Bytes())
 	}
 	if h.Floor() > 0 {
 		if _, whole := h.After(h.Floor() - 1); whole {
@@ -174,77 +174,77 @@ func checkHistory(t testing.TB, h *History) {
 	}
 }
 
-// The event buffer holds MaxHistoryRecords records. One more evicts its oldest chunk of records, which does not affect
+// The event buffer holds MaxEventBufferRecords records. One more evicts its oldest chunk of records, which does not affect
 // an earlier copy of the buffer.
 func TestTheEventBufferEvictsAChunkAtTheRecordLimit(t *testing.T) {
-	var h History
-	for z := range Zxid(MaxHistoryRecords) {
+	var h EventBuffer
+	for z := range Zxid(MaxEventBufferRecords) {
 		h.add(small(2*z+2), &defaultRetention)
 	}
-	checkHistory(t, &h)
-	if h.Floor() != 0 || h.Len() != MaxHistoryRecords {
+	checkEventBuffer(t, &h)
+	if h.Floor() != 0 || h.Len() != MaxEventBufferRecords {
 		t.Errorf("at the limit, the event buffer has %d records and floor %d, want no eviction", h.Len(), h.Floor())
 	}
 	old := h
-	h.add(small(2*MaxHistoryRecords+2), &defaultRetention)
-	checkHistory(t, &h)
-	if want := Zxid(2 * chunkRecords); h.Floor() != want || h.Len() != MaxHistoryRecords+1-chunkRecords {
+	h.add(small(2*MaxEventBufferRecords+2), &defaultRetention)
+	checkEventBuffer(t, &h)
+	if want := Zxid(2 * chunkRecords); h.Floor() != want || h.Len() != MaxEventBufferRecords+1-chunkRecords {
 		t.Errorf("beyond the limit, the event buffer has %d records and floor %d, want one chunk evicted and floor %d", h.Len(), h.Floor(), want)
 	}
-	checkHistory(t, &old)
-	if old.Len() != MaxHistoryRecords || old.Floor() != 0 {
-		t.Errorf("after the eviction, an earlier copy of the event buffer has %d records and floor %d, want %d and 0", old.Len(), old.Floor(), MaxHistoryRecords)
+	checkEventBuffer(t, &old)
+	if old.Len() != MaxEventBufferRecords || old.Floor() != 0 {
+		t.Errorf("after the eviction, an earlier copy of the event buffer has %d records and floor %d, want %d and 0", old.Len(), old.Floor(), MaxEventBufferRecords)
 	}
 	for z := range Zxid(3 * chunkRecords) {
-		h.add(small(3*MaxHistoryRecords+z), &defaultRetention)
+		h.add(small(3*MaxEventBufferRecords+z), &defaultRetention)
 	}
-	checkHistory(t, &h)
+	checkEventBuffer(t, &h)
 }
 
 func TestTheEventBufferEvictsAChunkAtTheByteLimit(t *testing.T) {
 	tier.Slow(t)
-	var h History
+	var h EventBuffer
 	z := Zxid(0)
 	for h.Floor() == 0 {
 		z++
 		h.add(wide(z, chunkBytes/2), &defaultRetention)
-		checkHistory(t, &h)
+		checkEventBuffer(t, &h)
 	}
-	if h.Bytes() < MaxHistoryBytes-2*chunkBytes || h.Floor() != 3 {
+	if h.Bytes() < MaxEventBufferBytes-2*chunkBytes || h.Floor() != 3 {
 		t.Errorf("the event buffer has floor %d and %d bytes, want floor 3 and only one chunk evicted", h.Floor(), h.Bytes())
 	}
 }
 
-// With the default limits, a large record evicts earlier ones only if the total exceeds MaxHistoryBytes. A record that
+// With the default limits, a large record evicts earlier ones only if the total exceeds MaxEventBufferBytes. A record that
 // alone exceeds that limit empties the buffer, which then accepts new records.
 func TestLargeRecordsEvictEarlierOnesFromTheEventBuffer(t *testing.T) {
-	var h History
+	var h EventBuffer
 	for z := range Zxid(5000) {
 		h.add(small(z+1), &defaultRetention)
 	}
-	h.add(wide(6000, MaxHistoryBytes/4*3), &defaultRetention)
-	checkHistory(t, &h)
+	h.add(wide(6000, MaxEventBufferBytes/4*3), &defaultRetention)
+	checkEventBuffer(t, &h)
 	if h.Floor() != 0 || h.Len() != 5001 {
 		t.Errorf("a large record that fits leaves %d records and floor %d, want 5001 and 0", h.Len(), h.Floor())
 	}
-	h.add(wide(6001, MaxHistoryBytes/2), &defaultRetention)
-	checkHistory(t, &h)
+	h.add(wide(6001, MaxEventBufferBytes/2), &defaultRetention)
+	checkEventBuffer(t, &h)
 	if h.Floor() != 6000 || h.Len() != 1 {
 		t.Errorf("a second large record leaves %d records and floor %d, want 1 and 6000", h.Len(), h.Floor())
 	}
-	t.Log("a record larger than MaxHistoryBytes empties the event buffer")
+	t.Log("a record larger than MaxEventBufferBytes empties the event buffer")
 	before := h
-	h.add(wide(6002, MaxHistoryBytes+2*LegacyPathBytes), &defaultRetention)
-	checkHistory(t, &h)
+	h.add(wide(6002, MaxEventBufferBytes+2*LegacyPathBytes), &defaultRetention)
+	checkEventBuffer(t, &h)
 	if h.Floor() != 6002 || h.Len() != 0 || h.Bytes() != 0 {
 		t.Errorf("an oversized record leaves %d records, %d bytes and floor %d, want 0, 0 and 6002", h.Len(), h.Bytes(), h.Floor())
 	}
 	h.add(small(6003), &defaultRetention)
-	checkHistory(t, &h)
+	checkEventBuffer(t, &h)
 	if got := after(t, &h, 6002); !slices.Equal(got, []Zxid{6003}) {
 		t.Errorf("After(6002) = %v, want [6003]", got)
 	}
-	checkHistory(t, &before)
+	checkEventBuffer(t, &before)
 }
 
 // To bound memory, a transaction with more than maxTold watch notifications is not recorded, and empties the event
@@ -274,8 +274,8 @@ func TestTooManyNotificationsEmptyTheEventBuffer(t *testing.T) {
 	txn.Ops[1] = create("/a/b")
 	txn.Ops[BatchOps-1] = set("/a", "")
 	r.Apply(txn)
-	h := r.State().History
-	checkHistory(t, &h)
+	h := r.State().Events
+	checkEventBuffer(t, &h)
 	if h.Len() != 0 || h.Floor() != r.Zxid() {
 		t.Errorf("there are %d records, floor %d, want an empty event buffer with floor %d", h.Len(), h.Floor(), r.Zxid())
 	}
@@ -315,7 +315,7 @@ func TestReadersSeeNoLaterRecords(t *testing.T) {
 		readers.Go(func() {
 			for last := Zxid(0); last < 3000; {
 				s := now.Load()
-				got := after(t, &s.History, s.Zxid/2)
+				got := after(t, &s.Events, s.Zxid/2)
 				last = s.Zxid
 				if Zxid(len(got)) != s.Zxid-s.Zxid/2 || got[len(got)-1] != s.Zxid {
 					t.Errorf("the state of zxid %d has %d records after %d, the last %d, want every record up to the state's zxid and no later one", s.Zxid, len(got), s.Zxid/2, got[len(got)-1])
@@ -348,8 +348,8 @@ func TestMachinesFromOneStateHaveIndependentEventBuffers(t *testing.T) {
 			}
 		}
 		for i, m := range machines {
-			h := m.State().History
-			checkHistory(t, &h)
+			h := m.State().Events
+			checkEventBuffer(t, &h)
 			if got := len(after(t, &h, s.Zxid)); got != chunkRecords+10 {
 				t.Fatalf("starting from %d records, machine %d has %d records of its own, want %d", begin, i, got, chunkRecords+10)
 			}
