@@ -50,7 +50,7 @@ linters:
           allow: [$gostd]
         background:
           list-mode: strict
-          files: ["**/raftfsm/acceptahead/*.go", "**/raftfsm/background/*.go", "**/raftfsm/dirsync/*.go", "**/raftfsm/filename/*.go", "**/raftfsm/logthrottle/*.go", "!$test"]
+          files: ["**/internal/base/acceptahead/*.go", "**/internal/base/background/*.go", "**/internal/base/dirsync/*.go", "**/internal/base/filename/*.go", "**/internal/base/logthrottle/*.go", "!$test"]
           allow: [$gostd]
         command:
           list-mode: strict
@@ -63,7 +63,7 @@ linters:
         guard:
           list-mode: strict
           files: ["**/raftfsm/guard/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/dirsync, holt/raftfsm/filename, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
+          allow: [$gostd, holt/internal/base/dirsync, holt/internal/base/filename, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
         journal:
           list-mode: strict
           files: ["**/raftfsm/journal/*.go", "!$test"]
@@ -71,28 +71,28 @@ linters:
         peer:
           list-mode: strict
           files: ["**/raftfsm/peer/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/logthrottle, holt/raftfsm/background, holt/raftfsm/certs, holt/raftfsm/socket, github.com/hashicorp/raft$, golang.org/x/sys/unix]
+          allow: [$gostd, holt/internal/base/logthrottle, holt/internal/base/background, holt/internal/base/certs, holt/internal/base/socket, github.com/hashicorp/raft$, golang.org/x/sys/unix]
         socket:
           list-mode: strict
-          files: ["**/raftfsm/socket/*.go", "!$test"]
+          files: ["**/internal/base/socket/*.go", "!$test"]
           allow: [$gostd, golang.org/x/sys/unix]
         certs:
           list-mode: strict
-          files: ["**/raftfsm/certs/*.go", "**/raftfsm/textfile/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile, golang.org/x/text]
+          files: ["**/internal/base/certs/*.go", "**/internal/base/textfile/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background, holt/internal/base/textfile, golang.org/x/text]
         reaper:
           list-mode: strict
           files: ["**/raftfsm/reaper/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/znode]
+          allow: [$gostd, holt/internal/base/background, holt/raftfsm/znode]
         raftfsm:
           list-mode: strict
           files: ["**/raftfsm/*.go", "!$test"]
           allow:
             - $gostd
-            - holt/raftfsm/logthrottle
-            - holt/raftfsm/dirsync
-            - holt/raftfsm/filename
-            - holt/raftfsm/background
+            - holt/internal/base/logthrottle
+            - holt/internal/base/dirsync
+            - holt/internal/base/filename
+            - holt/internal/base/background
             - holt/raftfsm/acl
             - holt/raftfsm/command
             - holt/raftfsm/guard
@@ -108,43 +108,43 @@ linters:
         sessions:
           list-mode: strict
           files: ["**/sessions/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/command, holt/raftfsm/znode]
+          allow: [$gostd, holt/internal/base/background, holt/raftfsm/command, holt/raftfsm/znode]
         limits:
           list-mode: strict
-          files: ["**/sessions/limits/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/socket]
+          files: ["**/internal/service/limits/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background, holt/internal/base/socket]
         audit:
           list-mode: strict
-          files: ["**/sessions/audit/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background]
+          files: ["**/internal/service/audit/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background]
         login:
           list-mode: strict
-          files: ["**/sessions/login/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/certs, holt/raftfsm/znode, golang.org/x/crypto/bcrypt, github.com/go-jose/go-jose/v4/json]
+          files: ["**/internal/service/login/*.go", "!$test"]
+          allow: [$gostd, holt/raftfsm/acl, holt/internal/base/certs, holt/raftfsm/znode, golang.org/x/crypto/bcrypt, github.com/go-jose/go-jose/v4/json]
         sasl:
           list-mode: strict
-          files: ["**/sessions/login/sasl/*.go", "!**/krb5.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile, holt/raftfsm/acl, holt/sessions/login$]
+          files: ["**/internal/service/login/sasl/*.go", "!**/krb5.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background, holt/internal/base/textfile, holt/raftfsm/acl, holt/internal/service/login$]
         krb5: # the only file that may use the Kerberos library
           list-mode: strict
-          files: ["**/sessions/login/sasl/krb5.go"]
+          files: ["**/internal/service/login/sasl/krb5.go"]
           allow: [$gostd, github.com/jcmturner/gofork/encoding/asn1, github.com/jcmturner/gokrb5/v8]
         jwt:
           list-mode: strict
-          files: ["**/sessions/login/jwt/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/textfile, holt/raftfsm/certs, holt/sessions/document/yamlfile, holt/sessions/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
+          files: ["**/internal/service/login/jwt/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/filename, holt/internal/base/background, holt/internal/base/textfile, holt/internal/base/certs, holt/internal/base/yamlfile, holt/internal/service/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
         service:
           list-mode: strict
-          files: ["**/sessions/service/*.go", "!$test"]
-          allow: [$gostd, github.com/tidwall/btree, holt/raftfsm/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/document, holt/sessions/limits, holt/sessions/login]
+          files: ["**/internal/service/*.go", "!$test"]
+          allow: [$gostd, github.com/tidwall/btree, holt/internal/base/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/internal/service/audit, holt/internal/document, holt/internal/service/limits, holt/internal/service/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
-          files: ["**/sessions/**/*.go", "**/httpapi/internal/locks/*.go", "!**/sessions/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
+          files: ["**/sessions/**/*.go", "**/httpapi/internal/locks/*.go", "!**/internal/service/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
           deny:
             - {pkg: net/http, desc: "HTTP belongs in httpapi"}
         wire:
           list-mode: strict
-          files: ["**/httpapi/wire/*.go", "**/httpapi/units/*.go", "!$test"]
+          files: ["**/httpapi/wire/*.go", "**/internal/base/units/*.go", "!$test"]
           allow: [$gostd]
         codec:
           list-mode: strict
@@ -153,19 +153,19 @@ linters:
         client:
           list-mode: strict
           files: ["**/httpapi/client/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/httpapi/client/internal, holt/httpapi/queue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/certs, github.com/r3labs/sse/v2]
+          allow: [$gostd, holt/internal/base/background, holt/httpapi/client/internal, holt/httpapi/internal/lockqueue, holt/httpapi/wire, holt/raftfsm/acl, holt/internal/base/certs, github.com/r3labs/sse/v2]
         recipes:
           list-mode: strict
           files: ["**/httpapi/client/recipes/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/httpapi/client, holt/httpapi/wire]
+          allow: [$gostd, holt/internal/base/background, holt/httpapi/client, holt/httpapi/wire]
         queue:
           list-mode: strict
-          files: ["**/httpapi/queue/*.go", "!$test"]
+          files: ["**/httpapi/internal/lockqueue/*.go", "!$test"]
           allow: [$gostd, github.com/tidwall/btree]
         locks:
           list-mode: strict
           files: ["**/httpapi/internal/locks/*.go", "!$test"]
-          allow: [$gostd, github.com/tidwall/btree, holt/httpapi/queue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode, holt/sessions/service]
+          allow: [$gostd, github.com/tidwall/btree, holt/httpapi/internal/lockqueue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode, holt/internal/service]
         metrics:
           list-mode: strict
           files: ["**/httpapi/metrics/*.go", "!$test"]
@@ -175,24 +175,24 @@ linters:
           files: ["**/httpapi/*.go", "!$test"]
           allow:
             - $gostd
-            - holt/raftfsm/acceptahead
-            - holt/raftfsm/logthrottle
-            - holt/raftfsm/background
+            - holt/internal/base/acceptahead
+            - holt/internal/base/logthrottle
+            - holt/internal/base/background
             - holt/httpapi/codec
             - holt/httpapi/internal/locks
-            - holt/httpapi/queue
-            - holt/httpapi/units
+            - holt/httpapi/internal/lockqueue
+            - holt/internal/base/units
             - holt/httpapi/wire
             - holt/raftfsm/acl
-            - holt/raftfsm/certs
+            - holt/internal/base/certs
             - holt/raftfsm/command
-            - holt/raftfsm/socket
+            - holt/internal/base/socket
             - holt/raftfsm/znode
-            - holt/sessions/audit
-            - holt/sessions/document
-            - holt/sessions/limits
-            - holt/sessions/login
-            - holt/sessions/service
+            - holt/internal/service/audit
+            - holt/internal/document
+            - holt/internal/service/limits
+            - holt/internal/service/login
+            - holt/internal/service
             - github.com/cespare/xxhash/v2
             - github.com/go-chi/chi/v5
         web:
@@ -201,76 +201,76 @@ linters:
           allow: [$gostd]
         bench:
           list-mode: strict
-          files: ["**/cmd/holt/bench/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/cmd/holt/plural, holt/httpapi/client, holt/httpapi/wire]
+          files: ["**/cmd/holt/internal/bench/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background, holt/internal/base/plural, holt/httpapi/client, holt/httpapi/wire]
         zookeeper:
           list-mode: strict
-          files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/dirsync, holt/raftfsm/filename, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/setting, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
+          files: ["**/internal/zookeeper/migrate/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/dirsync, holt/internal/base/filename, holt/internal/base/textfile, holt/internal/base/atomicfile, holt/internal/base/plural, holt/internal/base/setting, holt/internal/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
             github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
         jute:
           list-mode: strict
-          files: ["**/cmd/holt/zookeeper/jute/*.go", "!$test"]
+          files: ["**/internal/zookeeper/jute/*.go", "!$test"]
           allow: [$gostd]
         zookeeper-server:
           list-mode: strict
-          files: ["**/cmd/holt/zookeeper/server/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/logthrottle, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/socket, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
+          files: ["**/internal/zookeeper/server/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/logthrottle, holt/internal/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/internal/base/socket, holt/raftfsm/znode, holt/internal/service/limits, holt/internal/service/login, holt/internal/service]
         setting:
           list-mode: strict
-          files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/dirsync, holt/raftfsm/filename, holt/raftfsm/textfile, holt/httpapi/units, golang.org/x/sys/unix]
+          files: ["**/internal/base/setting/*.go", "**/internal/base/atomicfile/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/dirsync, holt/internal/base/filename, holt/internal/base/textfile, holt/internal/base/units, golang.org/x/sys/unix]
         complete:
           list-mode: strict
-          files: ["**/cmd/holt/complete/*.go"]
+          files: ["**/cmd/holt/internal/complete/*.go"]
           allow: [$gostd, github.com/alecthomas/kong]
         access:
           list-mode: strict
-          files: ["**/cmd/holt/access/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/textfile, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, holt/sessions/document/yamlfile, go.yaml.in/yaml/v3]
+          files: ["**/cmd/holt/internal/access/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/textfile, holt/internal/base/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/internal/service, holt/internal/base/yamlfile, go.yaml.in/yaml/v3]
         source: # reads plain files for both the command line and a member
           list-mode: strict
-          files: ["**/cmd/holt/internal/source/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/sessions/document, holt/raftfsm/textfile, holt/raftfsm/znode]
+          files: ["**/internal/document/source/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/filename, holt/internal/document, holt/internal/base/textfile, holt/raftfsm/znode]
         document:
           list-mode: strict
-          files: ["**/sessions/document/*.go", "**/sessions/document/yamlfile/*.go", "!$test"]
-          allow: [$gostd, holt/sessions/document/yamlfile, holt/raftfsm/acl, holt/raftfsm/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3,
+          files: ["**/internal/document/*.go", "**/internal/base/yamlfile/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/yamlfile, holt/raftfsm/acl, holt/internal/base/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3,
             github.com/magiconair/properties, github.com/tidwall/jsonc]
         statefulset:
           list-mode: strict
-          files: ["**/cmd/holt/statefulset/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/textfile, holt/httpapi/wire]
+          files: ["**/internal/member/statefulset/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/textfile, holt/httpapi/wire]
         diagnosis:
           list-mode: strict
-          files: ["**/cmd/holt/diagnosis/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/cmd/holt/plural, holt/httpapi/wire, holt/raftfsm$, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/peer, holt/raftfsm/znode]
+          files: ["**/internal/member/diagnosis/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background, holt/internal/base/plural, holt/httpapi/wire, holt/raftfsm$, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/peer, holt/raftfsm/znode]
         backup:
           list-mode: strict
-          files: ["**/cmd/holt/backup/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/raftfsm/certs, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/shellwords,
+          files: ["**/internal/member/backup/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/filename, holt/internal/base/background, holt/internal/base/certs, holt/internal/base/textfile, holt/internal/base/atomicfile, holt/internal/base/plural, holt/internal/base/shellwords,
             holt/raftfsm/znode, filippo.io/age, github.com/minio/minio-go/v7, github.com/moby/sys/mountinfo, gopkg.in/ini.v1]
         member: # wires the packages of a server together, independently of the command line
           list-mode: strict
-          files: ["**/cmd/holt/member/*.go", "!$test"]
+          files: ["**/internal/member/*.go", "!$test"]
           allow:
             - $gostd
-            - holt/raftfsm/filename
-            - holt/raftfsm/background
-            - holt/cmd/holt/atomicfile
-            - holt/cmd/holt/backup
-            - holt/cmd/holt/diagnosis
-            - holt/cmd/holt/internal/source
-            - holt/cmd/holt/setting
-            - holt/cmd/holt/statefulset
-            - holt/cmd/holt/users
-            - holt/cmd/holt/zookeeper/server
+            - holt/internal/base/filename
+            - holt/internal/base/background
+            - holt/internal/base/atomicfile
+            - holt/internal/member/backup
+            - holt/internal/member/diagnosis
+            - holt/internal/document/source
+            - holt/internal/base/setting
+            - holt/internal/member/statefulset
+            - holt/internal/service/login/users
+            - holt/internal/zookeeper/server
             - holt/httpapi
             - holt/raftfsm$
             - holt/raftfsm/acl
-            - holt/raftfsm/certs
+            - holt/internal/base/certs
             - holt/raftfsm/command
-            - holt/raftfsm/textfile
+            - holt/internal/base/textfile
             - holt/raftfsm/guard
             - holt/raftfsm/peer
             - holt/raftfsm/reaper
@@ -283,56 +283,56 @@ linters:
             - github.com/prometheus/common/expfmt
         users:
           list-mode: strict
-          files: ["**/cmd/holt/users/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/textfile, holt/cmd/holt/atomicfile, holt/raftfsm/acl, holt/sessions/login, golang.org/x/crypto/bcrypt]
+          files: ["**/internal/service/login/users/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/background, holt/internal/base/textfile, holt/internal/base/atomicfile, holt/raftfsm/acl, holt/internal/service/login, golang.org/x/crypto/bcrypt]
         leash:
           list-mode: strict
-          files: ["**/cmd/holt/leash/*.go", "!$test"]
+          files: ["**/cmd/holt/internal/leash/*.go", "!$test"]
           allow: [$gostd, golang.org/x/sys/unix]
         prompt:
           list-mode: strict
-          files: ["**/cmd/holt/prompt/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/textfile, holt/cmd/holt/complete, golang.org/x/term]
+          files: ["**/cmd/holt/internal/prompt/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/filename, holt/internal/base/textfile, holt/cmd/holt/internal/complete, golang.org/x/term]
         demo:
           list-mode: strict
-          files: ["**/cmd/holt/demo/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/filename, holt/raftfsm/background, holt/httpapi/client, holt/httpapi/wire]
+          files: ["**/cmd/holt/internal/demo/*.go", "!$test"]
+          allow: [$gostd, holt/internal/base/filename, holt/internal/base/background, holt/httpapi/client, holt/httpapi/wire]
         main: # lists the subcommands, and is the only package that may import their groups
           list-mode: strict
           files: ["**/cmd/holt/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, holt/raftfsm/textfile, github.com/alecthomas/kong]
+          allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, holt/internal/base/textfile, github.com/alecthomas/kong]
         cmd: # client subcommands use only the HTTP API and the formats of exports and backups; no group imports another
           list-mode: strict
           files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go"]
           allow:
             - $gostd
-            - holt/raftfsm/filename
-            - holt/raftfsm/background
-            - holt/cmd/holt/atomicfile
-            - holt/cmd/holt/access
-            - holt/cmd/holt/backup
+            - holt/internal/base/filename
+            - holt/internal/base/background
+            - holt/internal/base/atomicfile
+            - holt/cmd/holt/internal/access
+            - holt/internal/member/backup
             - holt/cmd/holt/internal/cli$
             - holt/cmd/holt/internal/linediff
-            - holt/cmd/holt/internal/source
-            - holt/cmd/holt/leash
-            - holt/cmd/holt/plural
-            - holt/cmd/holt/prompt
-            - holt/cmd/holt/render
-            - holt/cmd/holt/shellwords
-            - holt/cmd/holt/setting
-            - holt/cmd/holt/statefulset
-            - holt/cmd/holt/users
-            - holt/cmd/holt/zookeeper
+            - holt/internal/document/source
+            - holt/cmd/holt/internal/leash
+            - holt/internal/base/plural
+            - holt/cmd/holt/internal/prompt
+            - holt/cmd/holt/internal/render
+            - holt/internal/base/shellwords
+            - holt/internal/base/setting
+            - holt/internal/member/statefulset
+            - holt/internal/service/login/users
+            - holt/internal/zookeeper/migrate
             - holt/httpapi$
             - holt/httpapi/codec
             - holt/httpapi/client
             - holt/httpapi/wire
             - holt/raftfsm/acl
-            - holt/raftfsm/certs
+            - holt/internal/base/certs
             - holt/raftfsm/command
-            - holt/raftfsm/textfile
+            - holt/internal/base/textfile
             - holt/raftfsm/znode
-            - holt/sessions/document
+            - holt/internal/document
             - github.com/alecthomas/kong
             - github.com/netresearch/go-cron
             - golang.org/x/sys/unix
@@ -342,14 +342,14 @@ linters:
           files: ["**/cmd/holt/internal/membercmd/*.go", "!$test"]
           allow:
             - $gostd
-            - holt/raftfsm/filename
+            - holt/internal/base/filename
             - holt/cmd/holt/internal/cli$
-            - holt/cmd/holt/member
-            - holt/cmd/holt/plural
-            - holt/cmd/holt/setting
+            - holt/internal/member
+            - holt/internal/base/plural
+            - holt/internal/base/setting
             - holt/httpapi/client
             - holt/httpapi/wire
-            - holt/cmd/holt/shellwords
+            - holt/internal/base/shellwords
             - holt/raftfsm$
             - holt/raftfsm/guard
             - github.com/alecthomas/kong
@@ -373,9 +373,9 @@ linters:
             - holt/tests
             - holt/web # for its size budget
             - github.com/minio/minio-go/v7
-            - holt/cmd/holt/processtest
-            - holt/sessions/login/jwt/jwttest
-            - holt/cmd/holt/zookeeper/jute
+            - holt/tests/processtest
+            - holt/internal/service/login/jwt/jwttest
+            - holt/internal/zookeeper/jute
             - github.com/anishathalye/porcupine
             - github.com/chromedp/cdproto
             - github.com/chromedp/chromedp
@@ -389,7 +389,7 @@ linters:
         linters: [errcheck] # a test that ignores an error fails on a later check
       - path: raftfsm/(guard|peer)/.*_test\.go
         linters: [forbidigo] # these tests run the bare library
-      - path: _test\.go|test/|tests/|raftfsm/filename/
+      - path: _test\.go|test/|tests/|internal/base/filename/
         text: use package filename # tests choose their own file names
         linters: [forbidigo]
       - text: AppendEntriesRequest\).Leader is deprecated # the library itself still sends it

@@ -16,6 +16,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY cmd cmd
 COPY httpapi httpapi
+COPY internal internal
 COPY raftfsm raftfsm
 COPY sessions sessions
 COPY web web

@@ -7,9 +7,9 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // MaxACLBodyBytes bounds the JSON of an ACL. It allows for escaped IDs and field names.

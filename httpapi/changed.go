@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // getChanged handles GET /v1/changed{path}. It tells a client whether its watch still owes it a message, which the silence of

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 )
 
 // Each scenario starts with /a and /a/x, and uses the steps of streamStage.perform. The response must name the zxid of the step

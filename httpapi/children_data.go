@@ -7,9 +7,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"holt/httpapi/codec"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // getChildData serves a listing with include=data, whose ETag covers the data of the children on its page.

@@ -18,9 +18,9 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/internal/service/limits"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 // defaultClientRows is the number of clients that are listed without the parameter limit.

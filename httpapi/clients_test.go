@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 )
 
 // Sessions and watches are counted for the whole cluster, including those of clients that use other members.

@@ -12,9 +12,9 @@ import (
 	"unicode"
 
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // getCluster handles GET /v1/cluster. It needs no leader. With verbose, it also asks the other members.

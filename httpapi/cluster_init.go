@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // postInit handles POST /v1/cluster/init.

@@ -12,12 +12,12 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/base/certs"
+	"holt/internal/service"
+	"holt/internal/service/login"
 	"holt/raftfsm/acl"
-	"holt/raftfsm/certs"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

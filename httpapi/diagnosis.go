@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 // Diagnoser finds out what is wrong with the cluster. Its methods need no quorum, and wait only briefly for a member.

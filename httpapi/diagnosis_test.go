@@ -8,8 +8,8 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/command"
-	"holt/sessions/limits"
 )
 
 // withDiagnostics serves all diagnostic routes, with one finding and one ZooKeeper port.

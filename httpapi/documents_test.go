@@ -17,11 +17,11 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // Limits on searches.

@@ -11,8 +11,8 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 

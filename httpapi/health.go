@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"holt/httpapi/wire"
+	"holt/internal/service/login"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
 )
 
 // getLivez handles /livez, which reports whether the process should keep running. It needs no quorum; otherwise all

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"holt/httpapi/apitest"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // virtualServer is a server in virtual time, whose transactions carry that time. A test can act between the steps of a request.

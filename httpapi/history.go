@@ -9,10 +9,10 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 const (

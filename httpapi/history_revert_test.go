@@ -9,9 +9,9 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

@@ -5,11 +5,11 @@ import (
 
 	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
+	"holt/internal/service"
+	"holt/internal/service/limits"
+	"holt/internal/service/login"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/login"
-	"holt/sessions/service"
 )
 
 // getLimits handles GET /v1/limits.

@@ -7,8 +7,8 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service/login"
 	"holt/raftfsm/acl"
-	"holt/sessions/login"
 )
 
 // fakeUsers is a users file whose hashes are the plaintext passwords. It counts the password checks.

@@ -9,12 +9,12 @@ import (
 	"holt/httpapi/codec"
 	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
+	"holt/internal/base/yamlfile"
+	"holt/internal/service"
+	"holt/internal/service/login"
 	"holt/raftfsm"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/document/yamlfile"
-	"holt/sessions/login"
-	"holt/sessions/service"
 	"holt/tests/tour"
 )
 

@@ -21,9 +21,9 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

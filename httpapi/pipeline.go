@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
-	"holt/sessions/service"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 )
 
 // Limits on a pipeline.

@@ -14,9 +14,9 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
-	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"holt/httpapi/wire"
-	"holt/sessions/service"
+	"holt/internal/service"
 )
 
 // The ID that findID extracts from a rejected line is always safe to copy into the JSON response.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 // read parses lines and adds them to the pipeline until the input ends.

@@ -9,10 +9,10 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // pipelineWriteBytes is the size at which buffered responses are written.

@@ -4,9 +4,9 @@ import (
 	"net/http"
 
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // getPolicy handles GET /v1/policies{path}.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"holt/httpapi/codec"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // lane names the reserved capacity that a request may use if its ordinary pool has no room. 0 means none.

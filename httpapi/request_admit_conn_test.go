@@ -16,7 +16,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 // withConnections runs a test against a server with few connections, all of which come from one address.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 // LimitsOf returns the pools of an API.

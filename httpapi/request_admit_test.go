@@ -12,9 +12,9 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 

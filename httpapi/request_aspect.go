@@ -3,8 +3,8 @@ package httpapi
 import (
 	"strconv"
 
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // aspect is the part of a znode that a read returns and that its ETag covers.

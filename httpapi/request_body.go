@@ -15,7 +15,7 @@ import (
 	"unsafe"
 
 	"holt/httpapi/codec"
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/sessions/audit"
-	"holt/sessions/limits"
-	"holt/sessions/login"
-	"holt/sessions/service"
+	"holt/internal/service"
+	"holt/internal/service/audit"
+	"holt/internal/service/limits"
+	"holt/internal/service/login"
 )
 
 // AccessLogMessage is the message of each line of the access log.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"holt/httpapi/wire"
-	"holt/sessions/login"
+	"holt/internal/service/login"
 )
 
 // MemberProofHeader carries the result of login.SignMemberProof when one member calls another.

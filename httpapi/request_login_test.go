@@ -12,7 +12,7 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )

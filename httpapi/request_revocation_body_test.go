@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holt/httpapi/apitest"
-	"holt/sessions/audit"
+	"holt/internal/service/audit"
 	"holt/tests/testutil"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/hex"
 	"strings"
 
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // sessionKey parses a session ID. Errors never repeat the ID, because it may be a real one with a single typo.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"holt/httpapi/units"
+	"holt/internal/base/units"
 )
 
 // MaxPollWait bounds the wait of a long poll.

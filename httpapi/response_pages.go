@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 )
 
 // flushBytes is the amount of a streamed response that is buffered before it is written.

@@ -12,8 +12,8 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 	"holt/tests/testutil"
 	"holt/tests/tier"
 )

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holt/sessions/limits"
-	"holt/sessions/login"
+	"holt/internal/service/limits"
+	"holt/internal/service/login"
 )
 
 // Limits of the HTTP server.

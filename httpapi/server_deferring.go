@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"holt/raftfsm/socket"
+	"holt/internal/base/socket"
 )
 
 // maxDeferredBytes bounds the output that a deferringConn keeps. It allows for one push and the replies that TLS sends by

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/raftfsm/acceptahead"
-	"holt/raftfsm/certs"
-	"holt/raftfsm/logthrottle"
-	"holt/sessions/limits"
+	"holt/internal/base/acceptahead"
+	"holt/internal/base/certs"
+	"holt/internal/base/logthrottle"
+	"holt/internal/service/limits"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"holt/httpapi"
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 	"holt/tests/tier"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"holt/httpapi/apitest"
+	"holt/internal/service"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
-	"holt/sessions/service"
 )
 
 // The time of a busy token's last use is proposed about once a minute, and an idle token causes no proposal. A use

@@ -6,9 +6,9 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // Sessions are listed and killed by their user. Killing needs the superuser, and an invalid filter is never ignored.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"holt/httpapi/apitest"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // takeOver prepares and writes the takeover of a session.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // After its user is removed, a session is refused and no longer renewed, even for a caller that presents only its ID and for

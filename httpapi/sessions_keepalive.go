@@ -9,9 +9,9 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 const (

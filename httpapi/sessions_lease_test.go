@@ -10,10 +10,10 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // expiringSessions reports that every lease ends at one fixed time.

@@ -11,9 +11,9 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service/limits"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
 )
 
 // streamScenario describes what an anonymous client's stream receives while the superuser changes the tree.

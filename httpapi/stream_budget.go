@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 )
 
 // fifoBudget is a budget that grants each client's claims in FIFO order. Claims for the same message share one allocation,

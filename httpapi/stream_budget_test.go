@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"holt/internal/service/limits"
 	"holt/raftfsm/watch"
-	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 

@@ -14,11 +14,11 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/internal/service"
+	"holt/internal/service/limits"
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // A stream that cannot open yet waits until it can, but not beyond its lifetime.

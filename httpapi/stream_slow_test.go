@@ -13,10 +13,10 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/internal/service/limits"
+	"holt/internal/service/login"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/login"
 	"holt/tests/tier"
 )
 

@@ -20,10 +20,10 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
+	"holt/internal/service"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

@@ -3,8 +3,8 @@ package httpapi
 import (
 	"holt/httpapi/treeline"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // An import sets no policy, and without replace it leaves the ACL of an existing znode alone. The checks in this file stop it

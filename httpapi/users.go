@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"holt/httpapi/units"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
+	"holt/internal/base/units"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // MaxUserBodyBytes bounds the JSON that describes an account or a token.

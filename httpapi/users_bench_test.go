@@ -14,9 +14,9 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/internal/service/login"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
 )
 
 // BenchmarkTokenWithPolicies compares the CPU time of an anonymous request to an open server with that of a request

@@ -8,8 +8,8 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // MaxWatchBodyBytes bounds the JSON that sets a watch. It allows for a fully escaped path.

@@ -1,5 +1,5 @@
 // Package raftfsm implements one member of a holt cluster. A [Node] replicates transactions with hashicorp/raft,
-// applies them to the tree and publishes states for reading. DESIGN.md in this directory follows a request through all
+// applies them to the tree and publishes states for reading. docs/design/README.md follows a request through all
 // packages.
 //
 // The package guarantees that an acknowledged transaction is not lost as long as a quorum keeps its disks, that a

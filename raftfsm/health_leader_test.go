@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"holt/internal/base/background"
 	"holt/raftfsm"
-	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/tests/tier"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/command"
 )
 

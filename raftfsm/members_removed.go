@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/znode"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holt/internal/base/dirsync"
+	"holt/internal/base/filename"
 	"holt/raftfsm/command"
-	"holt/raftfsm/dirsync"
-	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holt/internal/base/dirsync"
+	"holt/internal/base/filename"
 	"holt/raftfsm/acl"
-	"holt/raftfsm/dirsync"
-	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/command"
 )
 

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"holt/internal/service"
 	"holt/raftfsm"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )

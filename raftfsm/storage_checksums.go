@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
+	"holt/internal/base/filename"
 	"holt/raftfsm/command"
-	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/guard"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/apitest"
+	"holt/internal/service/login"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
 )
 
 // accountServer starts a server whose superuser is root, and points the subcommands at it. It returns the server's

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/tests/processtest"
 )
 
 // loopbackOnly is an ACL that the test's own client passes.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/users"
+	"holt/internal/service/login"
+	"holt/internal/service/login/users"
 	"holt/raftfsm/acl"
-	"holt/sessions/login"
 )
 
 const teamAccessFile = `users:

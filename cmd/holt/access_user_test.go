@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/users"
+	"holt/internal/service/login/users"
 )
 
 // user add creates and updates a users file, and digest prints an ID for an ACL. Both read the password from standard

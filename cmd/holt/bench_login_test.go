@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"holt/cmd/holt/processtest"
 	"holt/raftfsm/acl"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/bench"
+	"holt/cmd/holt/internal/bench"
 	"holt/cmd/holt/internal/cli"
 	"holt/tests/tier"
 )

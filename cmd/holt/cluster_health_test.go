@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

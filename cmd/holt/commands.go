@@ -17,7 +17,7 @@ import (
 	"holt/cmd/holt/internal/sessioncmd"
 	"holt/cmd/holt/internal/treecmd"
 	"holt/cmd/holt/internal/znodecmd"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
 )
 
 // clientCommands are the subcommands that exist on every platform. See help.go for the group and exits tags.

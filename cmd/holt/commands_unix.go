@@ -8,8 +8,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/internal/membercmd"
 	"holt/cmd/holt/internal/runcmd"
-	"holt/cmd/holt/member"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
+	"holt/internal/member"
 )
 
 // howToServe completes the advice "Start a member".

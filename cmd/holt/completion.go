@@ -10,8 +10,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"holt/cmd/holt/complete"
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/complete"
 	"holt/httpapi/client"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"holt/cmd/holt/demo"
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/demo"
 	"holt/httpapi/client"
 )
 

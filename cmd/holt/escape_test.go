@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"testing"
 
-	"holt/cmd/holt/processtest"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

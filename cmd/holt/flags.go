@@ -9,9 +9,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"holt/cmd/holt/complete"
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/setting"
+	"holt/cmd/holt/internal/complete"
+	"holt/internal/base/setting"
 )
 
 // withoutVariables lists the subcommands that read no environment variables, and so ignore misspelled ones.

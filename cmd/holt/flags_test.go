@@ -10,8 +10,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/member"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
+	"holt/internal/member"
 )
 
 // A flag of holt serve and its environment variable parse the same text to the same value, ignoring surrounding white

@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
 )
 
 // A subcommand describes its help with two tags on its field, which its own subcommands inherit:

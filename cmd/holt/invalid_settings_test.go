@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/member"
-	"holt/cmd/holt/processtest"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
+	"holt/internal/member"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

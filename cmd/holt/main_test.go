@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"holt/cmd/holt/processtest"
 	"holt/tests/needs"
+	"holt/tests/processtest"
 	"holt/tests/testutil"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
+	"holt/tests/processtest"
 )
 
 // If its HTTP or Raft address is in use, holt serve exits with ExitTransient and names the variable, both at the first

@@ -19,13 +19,13 @@ import (
 	"github.com/go-zookeeper/zk"
 	"golang.org/x/crypto/bcrypt"
 
-	"holt/cmd/holt/zookeeper/server"
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/internal/service"
+	"holt/internal/service/login"
+	"holt/internal/zookeeper/server"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

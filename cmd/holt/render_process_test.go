@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/tests/needs"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/raftfsm/znode"
 	"holt/tests/needs"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

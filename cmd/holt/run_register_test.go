@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/raftfsm/znode"
+	"holt/tests/processtest"
 	"holt/tests/testutil"
 	"holt/tests/tier"
 )

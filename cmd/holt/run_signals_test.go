@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/processtest"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/processtest"
 	"holt/raftfsm/znode"
 	"holt/tests/needs"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 
@@ -29,10 +29,10 @@ func buildWithPortableSupervisor(t *testing.T) string {
 		}
 		return filepath.Join(dir, name)
 	}
-	source, err := os.ReadFile("leash/guard_other.go")
+	source, err := os.ReadFile("internal/leash/guard_other.go")
 	_, unconstrained, _ := strings.Cut(string(source), "\n")
 	overlay, err := json.Marshal(map[string]map[string]string{
-		"Replace": {"leash/guard_linux.go": write("guard.go", []byte(unconstrained), err)},
+		"Replace": {"internal/leash/guard_linux.go": write("guard.go", []byte(unconstrained), err)},
 	})
 	build := exec.Command("go", "build", "-buildvcs=false", "-overlay="+write("overlay.json", overlay, err), "-o", dir, ".")
 	if out, err := build.CombinedOutput(); err != nil {

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

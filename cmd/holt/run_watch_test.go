@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/apitest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/processtest"
 	"holt/tests/testutil"
 	"holt/tests/tier"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/member"
+	"holt/internal/member"
 )
 
 // In every subcommand, each duration flag accepts "1d 12h", each size flag "1.5 MiB", and each zxid flag a hexadecimal

@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/zookeeper"
+	"holt/internal/base/textfile/textfiletest"
+	"holt/internal/service/login"
+	"holt/internal/zookeeper/migrate"
 	"holt/raftfsm/acl"
-	"holt/raftfsm/textfile/textfiletest"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
 )
 
 // backupWithAccess writes a backup in which /app has the given ACL and, unless it is "", the given policy.
@@ -91,7 +91,7 @@ func TestExportToZookeeperReadsPasswordsInCommonEncodings(t *testing.T) {
 func TestExportToZookeeperReportsAsJSON(t *testing.T) {
 	s := serveAllModes(t)
 	_, text := mustExit(t, cli.ExitDone, "", "export", "--to-zookeeper", t.TempDir(), "--json")
-	var r zookeeper.ExportReport
+	var r migrate.ExportReport
 	if err := json.Unmarshal([]byte(text), &r); err != nil || strings.Contains(text, "null") {
 		t.Fatalf("the report is %s (%v), want valid JSON without null", text, err)
 	}

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/processtest"
 )
 
 // serveAllModes is like serve, but adds a container, a TTL znode, a sequential znode and an ephemeral znode.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
 )
 
 // clientVariables are the environment variables that client subcommands read, and those that they set for supervised

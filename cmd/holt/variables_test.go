@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
 )
 
 // An environment variable that resembles one of holt's is rejected with a suggestion, before any request is sent. Empty

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"holt/httpapi"
-	"holt/sessions/service"
+	"holt/internal/service"
 )
 
 // Aliases that let Config embed two types of the same name.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"holt/internal/service"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 var _ service.Sessions = (*Node)(nil)

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // A member that is frozen or cut off looks like one that is slow. Giving up on it early would fail on a slow cluster, and

@@ -16,7 +16,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // errorOf drops the result of a call.

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 )
 
 // tlsFilesMaxAge is how long the contents of the TLS files are reused, so that a burst of connections reads them once.

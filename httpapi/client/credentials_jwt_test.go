@@ -14,8 +14,8 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/client"
-	"holt/sessions/login"
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/tier"
 )
 

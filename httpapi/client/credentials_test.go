@@ -18,7 +18,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )

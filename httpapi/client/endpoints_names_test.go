@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/tests/testutil"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // Every member is silent while the cluster has no quorum, and the leader is the first to be confirmed afterwards. If moves

@@ -12,7 +12,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // twoSites is a cluster whose members "near" and "far" hold all requests while they have no quorum.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 )
 
 const (

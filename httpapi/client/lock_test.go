@@ -16,8 +16,8 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
+	"holt/internal/base/background"
 	"holt/raftfsm/acl"
-	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
 	"holt/tests/testutil"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 const (

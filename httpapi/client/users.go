@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/internal/base/certs"
 	"holt/raftfsm/acl"
-	"holt/raftfsm/certs"
 )
 
 const (

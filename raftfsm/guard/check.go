@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 const (

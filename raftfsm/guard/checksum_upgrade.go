@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // The limits of the entries that AddChecksums rewrites in one transaction. They bound its memory and its need for free space.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // lockRetryEvery is the pause between two attempts to lock a directory.

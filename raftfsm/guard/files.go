@@ -7,8 +7,8 @@ import (
 	"io"
 	"os"
 
-	"holt/raftfsm/dirsync"
-	"holt/raftfsm/filename"
+	"holt/internal/base/dirsync"
+	"holt/internal/base/filename"
 )
 
 // files abstracts the operations on directory entries. The contents of a file are durable once the file is synced, and

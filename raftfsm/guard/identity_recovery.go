@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // Recovery describes the target of a recovery, which turns a member into a new single-member cluster. It is recorded in

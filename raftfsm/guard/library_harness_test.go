@@ -16,7 +16,7 @@ import (
 
 // The tests named TestLibrary... pin behavior of hashicorp/raft that holt relies on but that the library does not
 // document. They use no guard. If one fails after an upgrade of the library, review the code that its comment names.
-// raftfsm/DESIGN.md lists them.
+// docs/design/README.md lists them.
 
 // spyStore is an in-memory store that records its writes and lets a test intercept them.
 type spyStore struct {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // FreeBytes returns the free space that is available to this process on the file system that contains path.

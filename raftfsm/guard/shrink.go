@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // SnapshotMetaFile is the library's name for the file that describes a snapshot, including its configuration.

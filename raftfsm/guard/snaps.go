@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // tmpSuffix marks a file or snapshot directory that is still being written. raft.FileSnapshotStore uses the same

@@ -3,7 +3,7 @@ package guard
 import (
 	"errors"
 
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
 )
 
 // keySnapshot is the key of the index that the newest snapshot must reach. Normally the start of the log shows that a

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // PoolConfig configures a Pool. Its callbacks may be nil.

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/peer/peertest"
 	"holt/tests/testutil"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // TCP's checksum misses some faults of network cards and switches. TLS detects them, and a plaintext connection does so by

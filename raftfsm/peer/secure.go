@@ -14,7 +14,7 @@ import (
 	"os"
 	"time"
 
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 )
 
 // TLS configures encryption and mutual certificate authentication between members. The shared-secret handshake runs

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 	"holt/raftfsm/peer/peertest"
 	"holt/tests/testutil"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // overTCP starts a member on its own loopback port.

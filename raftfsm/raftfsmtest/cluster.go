@@ -28,8 +28,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holt/internal/base/background"
 	"holt/raftfsm"
-	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/guard/guardtest"

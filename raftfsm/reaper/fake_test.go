@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )

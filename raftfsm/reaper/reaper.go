@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/znode"
 )
 

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 	"holt/tests/kubetest"
 )

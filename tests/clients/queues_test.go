@@ -23,12 +23,12 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/processtest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
 	"holt/httpapi/wire"
 	"holt/tests/harness"
 	"holt/tests/needs"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 const (

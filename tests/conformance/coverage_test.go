@@ -10,7 +10,7 @@ import (
 
 	"github.com/oasdiff/yaml"
 
-	"holt/sessions/service"
+	"holt/internal/service"
 )
 
 // spec is the part of openapi.yaml that lists the routes and the ops of a transaction. The tests of package httpapi

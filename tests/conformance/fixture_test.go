@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"strings"
 
+	"holt/internal/service"
+	"holt/internal/service/login"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
-	"holt/sessions/service"
 )
 
 const (

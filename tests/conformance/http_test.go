@@ -12,7 +12,7 @@ import (
 
 	"holt/httpapi"
 	"holt/httpapi/apitest"
-	"holt/sessions/service"
+	"holt/internal/service"
 )
 
 // httpRequest is a method, a target and an optional body, separated by spaces. It may contain the placeholders that

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

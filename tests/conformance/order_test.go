@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
+	"holt/internal/service"
+	"holt/internal/service/limits"
+	"holt/internal/zookeeper/jute"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 const (

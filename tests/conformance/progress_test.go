@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
+	"holt/internal/service"
+	"holt/internal/service/limits"
+	"holt/internal/zookeeper/jute"
 	"holt/raftfsm/znode"
-	"holt/sessions/limits"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

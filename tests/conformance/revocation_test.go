@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"holt/internal/service"
+	"holt/internal/service/login"
 	"holt/raftfsm/znode"
-	"holt/sessions/login"
-	"holt/sessions/service"
 )
 
 // revocationRules are the rules about access that has been taken away.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"holt/internal/service/audit"
 	"holt/raftfsm/znode"
-	"holt/sessions/audit"
 )
 
 // rule is one column of the table.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"holt/internal/service/audit"
 	"holt/raftfsm/znode"
-	"holt/sessions/audit"
 )
 
 // row is one request, with the facts about it that cannot be observed.

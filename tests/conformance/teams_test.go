@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 

@@ -13,16 +13,16 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"holt/cmd/holt/zookeeper/server"
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/internal/service"
+	"holt/internal/service/audit"
+	"holt/internal/service/limits"
+	"holt/internal/service/login"
+	"holt/internal/zookeeper/server"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/peer/peertest"
 	"holt/raftfsm/znode"
-	"holt/sessions/audit"
-	"holt/sessions/limits"
-	"holt/sessions/login"
-	"holt/sessions/service"
 	"holt/tests/testutil"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
+	"holt/internal/service"
+	"holt/internal/zookeeper/jute"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // The opcodes that the client needs by itself.

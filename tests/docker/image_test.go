@@ -68,7 +68,7 @@ func TestTheImageBuildIsReproducible(t *testing.T) {
 	first := inspect(t, "holt")
 	// The copy has another path and other modification times, and lacks all files that the build must not depend on.
 	sources := t.TempDir()
-	for _, part := range []string{"Dockerfile", ".dockerignore", "LICENSE", "go.mod", "go.sum", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
+	for _, part := range []string{"Dockerfile", ".dockerignore", "LICENSE", "go.mod", "go.sum", "cmd", "httpapi", "internal", "raftfsm", "sessions", "web"} {
 		copyAll(t, filepath.Join(docker.Root, part), filepath.Join(sources, part))
 	}
 	must(t, "build", "--no-cache", "--build-arg=VERSION="+version, "--tag", "holt:again", sources)

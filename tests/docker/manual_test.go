@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"holt/cmd/holt/processtest"
 	"holt/tests/harness"
+	"holt/tests/processtest"
 	"holt/tests/tour"
 )
 

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/zookeeper/zktest"

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strconv"
 
-	"holt/cmd/holt/zookeeper/jute"
+	"holt/internal/zookeeper/jute"
 )
 
 // failingMulti returns a ZooKeeper request of up to size bytes. It creates as many children of /big as fit, and then

@@ -46,7 +46,7 @@ func TestAnchorsAreNamedAsOnGitHub(t *testing.T) {
 func allPages(t *testing.T) []string {
 	t.Helper()
 	var pages []string
-	for _, pattern := range []string{"README.md", "raftfsm/DESIGN.md", "docs/*.md", "docs/*/*.md"} {
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md"} {
 		matches, err := filepath.Glob(filepath.Join(bin.Root, pattern))
 		if err != nil || len(matches) == 0 {
 			t.Fatalf("Glob(%q) = %q, %v, want at least one page", pattern, matches, err)

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
+	"holt/internal/zookeeper/jute"
 	"holt/tests/harness"
 	"holt/tests/zookeeper/zktest"
 )

@@ -112,7 +112,7 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 // no snippet, and TestAnExternalModuleCanUseTheGoClient runs it.
 func TestTheManualsGoSnippetsAppearInExamples(t *testing.T) {
 	examples := unindented(readFile(t, "httpapi/client/example_test.go") + readFile(t, "httpapi/client/recipes/example_test.go") +
-		readFile(t, "cmd/holt/demo/worker.go") + readFile(t, "cmd/holt/demo/master.go"))
+		readFile(t, "cmd/holt/internal/demo/worker.go") + readFile(t, "cmd/holt/internal/demo/master.go"))
 	var pages strings.Builder
 	for _, name := range manualPages(t) {
 		pages.WriteString(readFile(t, "docs/"+name))

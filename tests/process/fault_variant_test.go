@@ -35,14 +35,14 @@ var faultEdits = []struct {
 	file, old, new string
 	support        bool
 }{
-	{"cmd/holt/member/metrics.go", "Applied(took time.Duration) {", `Applied(took time.Duration) {
+	{"internal/member/metrics.go", "Applied(took time.Duration) {", `Applied(took time.Duration) {
 		time.Sleep(injectedDuration("slow"))
 		for injectedFault("stuck") != "" {
 			time.Sleep(time.Second)
 		}
 		`, true},
-	{"cmd/holt/member/member.go", "NewRecorder(time.Now)", "NewRecorder(injectedNow)", false},
-	{"cmd/holt/member/node.go", "NewDoctor(m.node, time.Now)", "NewDoctor(m.node, injectedNow)", false},
+	{"internal/member/member.go", "NewRecorder(time.Now)", "NewRecorder(injectedNow)", false},
+	{"internal/member/node.go", "NewDoctor(m.node, time.Now)", "NewDoctor(m.node, injectedNow)", false},
 	{"raftfsm/fsm.go", "if err := f.cmd.Decode(b);", `if damage := injectedFault("damage"); damage != "" {
 			b = faultbytes.ReplaceAll(b, []byte("` + damagedValue + `"), []byte(damage))
 		}

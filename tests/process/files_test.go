@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"

@@ -14,7 +14,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"holt/httpapi/client"
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 	"holt/tests/kubetest"
 	"holt/tests/tier"

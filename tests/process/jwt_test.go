@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/processtest"
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
+	"holt/tests/processtest"
 	"holt/tests/tier"
 )
 

@@ -224,12 +224,12 @@ func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
 	}
 }
 
-// Every relative link in the manual points to an existing file, and raftfsm/DESIGN.md links to every page in
+// Every relative link in the manual points to an existing file, and docs/design/README.md links to every page in
 // docs/design.
 func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
 	code := regexp.MustCompile("`[^`\n]*`") // Code may look like a link.
-	design := readFile(t, "raftfsm/DESIGN.md")
+	design := readFile(t, "docs/design/README.md")
 	for _, page := range allPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -244,8 +244,8 @@ func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 			}
 		}
 		name := filepath.Base(page)
-		if filepath.Dir(page) == filepath.Join(bin.Root, "docs", "design") && !strings.Contains(design, "(../docs/design/"+name+")") {
-			t.Errorf("DESIGN.md does not link to docs/design/%s", name)
+		if filepath.Dir(page) == filepath.Join(bin.Root, "docs", "design") && name != "README.md" && !strings.Contains(design, "("+name+")") {
+			t.Errorf("docs/design/README.md does not link to docs/design/%s", name)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
 	"holt/httpapi/client"
+	"holt/internal/zookeeper/jute"
 	"holt/tests/harness"
 	"holt/tests/tier"
 	"holt/tests/zookeeper/zktest"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/processtest"
+	"holt/tests/processtest"
 )
 
 // A waitingCommand is a subcommand that waits for something that another client does.

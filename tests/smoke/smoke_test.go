@@ -76,7 +76,7 @@ func TestBothProtocolsSurviveTheLossOfTheLeader(t *testing.T) {
 // has read or listed changes.
 func dependOnSources(t *testing.T, root string) {
 	t.Helper()
-	for _, name := range []string{"go.mod", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
+	for _, name := range []string{"go.mod", "cmd", "httpapi", "internal", "raftfsm", "sessions", "web"} {
 		err := filepath.WalkDir(filepath.Join(root, name), func(_ string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.Name() == "node_modules" && entry.IsDir() {
 				return fs.SkipDir

@@ -3,7 +3,7 @@ package ui
 import (
 	"testing"
 
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 	"holt/tests/tier"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/sessions/login/jwt/jwttest"
+	"holt/internal/service/login/jwt/jwttest"
 	"holt/tests/harness"
 	"holt/tests/tier"
 	"holt/tests/zookeeper/zktest"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
+	"holt/internal/zookeeper/jute"
 	"holt/raftfsm/znode"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
+	"holt/internal/zookeeper/jute"
 	"holt/tests/ensemble"
 	"holt/tests/zookeeper/zktest"
 )

@@ -18,7 +18,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 	"holt/raftfsm/znode"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // Lead waits until this program leads the election at path, calls work, and steps down. The context of work is canceled

@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"holt/httpapi/queue"
+	"holt/httpapi/internal/lockqueue"
 	"holt/httpapi/wire"
+	"holt/internal/service"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // Query finds a page of locks through the index of ephemerals, so its work does not depend on the number of other znodes.
@@ -95,10 +95,12 @@ type foundEntry struct {
 	number uint64 // the position in the queue
 	limit  int32
 	shared bool
-	role   queue.Role
+	role   lockqueue.Role
 }
 
-func (e foundEntry) kind() queue.Kind { return queue.Kind{Shared: e.shared, Limit: int(e.limit)} }
+func (e foundEntry) kind() lockqueue.Kind {
+	return lockqueue.Kind{Shared: e.shared, Limit: int(e.limit)}
+}
 
 // path returns the path that the lock's clients were given.
 func (l *foundLock) path() znode.Path {
@@ -146,10 +148,10 @@ func (q *Query) first(n int) []*foundLock {
 		return dirs[:n]
 	}
 	var lastParent znode.Path
-	var lastRole queue.Role
+	var lastRole lockqueue.Role
 	for p, session := range q.ephemerals() {
-		parent, role := p.Parent(), queue.RoleOf(p.Name(), session)
-		if role == queue.NoRole || (role == lastRole && parent == lastParent) {
+		parent, role := p.Parent(), lockqueue.RoleOf(p.Name(), session)
+		if role == lockqueue.NoRole || (role == lastRole && parent == lastParent) {
 			continue
 		}
 		lastParent, lastRole = parent, role
@@ -192,11 +194,11 @@ func (q *Query) listable(dir znode.Path) *znode.Znode {
 }
 
 // lockOf returns the lock to which an ephemeral with the given parent and role belongs.
-func (q *Query) lockOf(parent znode.Path, role queue.Role) (l foundLock, ok bool) {
+func (q *Query) lockOf(parent znode.Path, role lockqueue.Role) (l foundLock, ok bool) {
 	switch role {
-	case queue.CuratorLease:
+	case lockqueue.CuratorLease:
 		return foundLock{dir: parent, layout: curatorSemaphore}, parent.Name() == curatorLeasesName
-	case queue.KazooLease:
+	case lockqueue.KazooLease:
 		return foundLock{dir: parent, layout: kazooSemaphore}, q.kazooLimit(parent) > 0
 	}
 	if semaphore, ok := q.semaphoreOfGate(parent); ok {
@@ -224,7 +226,7 @@ func (q *Query) hasCuratorLease(dir znode.Path) bool {
 		return false
 	}
 	for child := range q.View.Unchecked().Tree.Children(dir, "") {
-		return child.Owner() != 0 && queue.RoleOf(child.Name(), child.Owner().String()) == queue.CuratorLease
+		return child.Owner() != 0 && lockqueue.RoleOf(child.Name(), child.Owner().String()) == lockqueue.CuratorLease
 	}
 	return false
 }
@@ -263,9 +265,9 @@ func (q *Query) collect(locks []*foundLock) {
 		}
 		if to.unnumbered {
 			*to.entries = append(*to.entries, foundEntry{path: p, number: uint64(q.View.Unchecked().Tree.Get(p).Czxid())})
-		} else if place, ok := queue.Parse(p.Name()); ok {
+		} else if place, ok := lockqueue.Parse(p.Name()); ok {
 			limit := int32(place.Limit) // Parse accepts 31 bits.
-			*to.entries = append(*to.entries, foundEntry{p, place.Number, limit, place.Shared, queue.RoleOf(place.Name, session)})
+			*to.entries = append(*to.entries, foundEntry{p, place.Number, limit, place.Shared, lockqueue.RoleOf(place.Name, session)})
 		}
 	}
 }
@@ -313,8 +315,8 @@ func (q *Query) summarize(l *foundLock) Summary {
 func (q *Query) places(entries []foundEntry, kind string) (places []Place) {
 	for _, e := range entries[:min(len(entries), q.Entries)] {
 		n := q.View.Unchecked().Tree.Get(e.path)
-		place, _ := queue.Parse(n.Name()) // A lease of kazoo has no place, and needs none.
-		place.Shared = place.Shared || e.role == queue.Reader || kind == wire.LockKindSemaphore
+		place, _ := lockqueue.Parse(n.Name()) // A lease of kazoo has no place, and needs none.
+		place.Shared = place.Shared || e.role == lockqueue.Reader || kind == wire.LockKindSemaphore
 		places = append(places, describe(q.View, n, place))
 	}
 	return places
@@ -339,15 +341,15 @@ func (q *Query) grantedCuratorLeases(l *foundLock) []foundEntry {
 func (s *Summary) splitQueue(entries []foundEntry) (holders, waiting []foundEntry) {
 	s.Kind = wire.LockKindLock
 	waiting = entries[:0]
-	var grants queue.Grants
+	var grants lockqueue.Grants
 	for _, e := range entries {
 		switch {
 		case s.Kind != wire.LockKindLock:
 		case e.limit > 0:
 			s.Kind, s.Limit = wire.LockKindSemaphore, int(e.limit)
-		case e.shared || e.role == queue.Reader || e.role == queue.Writer:
+		case e.shared || e.role == lockqueue.Reader || e.role == lockqueue.Writer:
 			s.Kind = wire.LockKindReadWrite
-		case e.role == queue.Candidate:
+		case e.role == lockqueue.Candidate:
 			s.Kind = wire.LockKindElection
 		}
 		if grants.Next(e.kind(), e.role) {

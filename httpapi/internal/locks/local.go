@@ -9,11 +9,11 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"holt/httpapi/queue"
+	"holt/httpapi/internal/lockqueue"
+	"holt/internal/service"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 const (
@@ -37,14 +37,14 @@ type queueCache struct {
 type cachedQueue struct {
 	turn sync.Mutex // held by currentQueue; acquired before mu
 
-	mu       sync.Mutex   // guards the fields below
-	queue    *queue.Queue // never modified once stored; nil before the first use
-	pzxid    znode.Zxid   // the last change to the lock's children that queue includes
-	restored znode.Zxid   // Events.Restored of the state that queue was read from
+	mu       sync.Mutex       // guards the fields below
+	queue    *lockqueue.Queue // never modified once stored; nil before the first use
+	pzxid    znode.Zxid       // the last change to the lock's children that queue includes
+	restored znode.Zxid       // Events.Restored of the state that queue was read from
 }
 
 // currentQueue returns this member's current state and the queue of a lock in that state.
-func (t *Table) currentQueue(c *service.Caller, lock znode.Path) (service.View, *queue.Queue, error) {
+func (t *Table) currentQueue(c *service.Caller, lock znode.Path) (service.View, *lockqueue.Queue, error) {
 	s, err := t.service.Current(c)
 	if err != nil {
 		return s, nil, err
@@ -63,7 +63,7 @@ func (t *Table) currentQueue(c *service.Caller, lock znode.Path) (service.View, 
 }
 
 // queueAt returns the queue of a lock exactly as it is in state s. The caller must not modify the queue.
-func (t *Table) queueAt(s *znode.State, lock znode.Path) *queue.Queue {
+func (t *Table) queueAt(s *znode.State, lock znode.Path) *lockqueue.Queue {
 	n := s.Tree.Get(lock)
 	if !isLargeLock(n) {
 		t.queues.forget(lock)
@@ -73,7 +73,7 @@ func (t *Table) queueAt(s *znode.State, lock znode.Path) *queue.Queue {
 	c := t.queues.get(s, lock)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var q *queue.Queue
+	var q *lockqueue.Queue
 	switch {
 	case c.queue == nil || c.restored != restored:
 	case c.pzxid == pzxid:
@@ -98,8 +98,8 @@ func (t *Table) queueAt(s *znode.State, lock znode.Path) *queue.Queue {
 func isLargeLock(n *znode.Znode) bool { return n != nil && n.NumChildren() > maxUncachedChildren }
 
 // readQueue builds the queue of a lock from all of its children.
-func readQueue(s *znode.State, lock znode.Path) *queue.Queue {
-	q := queue.New()
+func readQueue(s *znode.State, lock znode.Path) *lockqueue.Queue {
+	q := lockqueue.New()
 	for child := range s.Tree.Children(lock, "") {
 		addEntry(q, child)
 	}
@@ -108,7 +108,7 @@ func readQueue(s *znode.State, lock znode.Path) *queue.Queue {
 
 // addEntry adds a child of a lock to its queue. Only ephemeral children are queue entries: any other child would
 // hold the lock forever.
-func addEntry(q *queue.Queue, child *znode.Znode) {
+func addEntry(q *lockqueue.Queue, child *znode.Znode) {
 	if owner := child.Owner(); owner != 0 {
 		q.AddOwned(strings.Clone(child.Name()), uint64(owner)) // the copy keeps a cached queue from retaining the znode's data
 	}
@@ -117,7 +117,7 @@ func addEntry(q *queue.Queue, child *znode.Znode) {
 // patchQueue returns the queue of a lock in state s, given a queue that differs from it by the transactions after
 // zxid from, up to and including zxid to. The event buffer supplies only the names that changed; their state is read from s,
 // so the patch works in either direction. It returns nil if the event buffer is incomplete or a rebuild is cheaper.
-func patchQueue(base *queue.Queue, s *znode.State, lock *znode.Znode, events *znode.EventBuffer, from, to znode.Zxid) *queue.Queue {
+func patchQueue(base *lockqueue.Queue, s *znode.State, lock *znode.Znode, events *znode.EventBuffer, from, to znode.Zxid) *lockqueue.Queue {
 	const recordsPerChild = 8 // skipping this many records costs about as much as inserting one entry
 	records, complete := events.After(from)
 	if !complete || uint64(to-from) > recordsPerChild*uint64(lock.NumChildren()) {
@@ -192,14 +192,14 @@ type watcher struct {
 
 // waiter is one waiting request.
 type waiter struct {
-	entry queue.Place
+	entry lockqueue.Place
 	czxid znode.Zxid    // of the entry; its name can be reused after the lock's znode is deleted
 	id    uint64        // distinguishes several requests that wait for the same entry
 	woken chan struct{} // closed when the entry holds the lock or is deleted, or when the watcher stops
 }
 
 func lessWaiter(a, b *waiter) bool {
-	return cmp.Or(queue.Compare(a.entry, b.entry), cmp.Compare(a.id, b.id)) < 0
+	return cmp.Or(lockqueue.Compare(a.entry, b.entry), cmp.Compare(a.id, b.id)) < 0
 }
 
 // Await sets the status of a new entry, or returns an error if it conflicts or has been deleted. Unless it holds the lock or
@@ -365,7 +365,7 @@ func (lw *watcher) wakeAffected(batch []*service.Message, lost bool) error {
 
 // appendWaitersOf appends the requests that wait for the entry with the given name. The caller holds lw.mu.
 func (lw *watcher) appendWaitersOf(waiters []*waiter, name string) []*waiter {
-	if entry, ok := queue.Parse(name); ok {
+	if entry, ok := lockqueue.Parse(name); ok {
 		lw.waiters.Ascend(&waiter{entry: entry}, func(w *waiter) bool {
 			if w.entry.Name != name {
 				return false

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"holt/httpapi/queue"
+	"holt/httpapi/internal/lockqueue"
+	"holt/internal/service"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 )
 
 // Table serves the locks of one member, and is safe for concurrent use. It runs goroutines only while requests wait.
@@ -44,7 +44,7 @@ type Entry struct {
 	Held     bool       // set by Await
 	Position int        // the number of earlier entries, including holders; set by Await
 
-	place             queue.Place
+	place             lockqueue.Place
 	created, replayed bool      // describe the outcome of the proposal
 	leaseUntil        time.Time // the session cannot expire before this time
 }
@@ -56,7 +56,7 @@ func errorAt(code service.Code, path znode.Path, z znode.Zxid, detail string) *s
 	return &service.Error{Code: code, Detail: detail, Path: path.String(), Zxid: z, HasZxid: true}
 }
 
-// Enqueue proposes op, a znode.QueueOp whose name comes from queue.Prefix, and returns the entry that it has created or found.
+// Enqueue proposes op, a znode.QueueOp whose name comes from lockqueue.Prefix, and returns the entry that it has created or found.
 // The entry must be passed to Await, which also rejects conflicts. It is nil if the result is a rejection.
 func (t *Table) Enqueue(ctx context.Context, c *service.Caller, r Request, op znode.Op) (*Entry, *znode.Result, error) {
 	start := time.Now()
@@ -66,7 +66,7 @@ func (t *Table) Enqueue(ctx context.Context, c *service.Caller, r Request, op zn
 	}
 	result := &res.Ops[0]
 	e := &Entry{Request: r, Token: result.Stat().Czxid, created: result.Created, replayed: res.Replayed}
-	e.place, _ = queue.Parse(result.Where().Name())
+	e.place, _ = lockqueue.Parse(result.Where().Name())
 	if e.created && !e.replayed { // a write renews its session when it is applied
 		e.leaseUntil = start.Add(time.Duration(r.Session.Timeout) * time.Millisecond)
 	}
@@ -102,7 +102,7 @@ func (t *Table) checkEntry(ctx context.Context, c *service.Caller, e *Entry) err
 
 // findConflict looks for an earlier entry that rules out this one: each holder may have only one entry, and all shared
 // entries must specify the same limit. The reason is empty if there is no conflict.
-func (e *Entry) findConflict(q *queue.Queue) (other queue.Place, reason string) {
+func (e *Entry) findConflict(q *lockqueue.Queue) (other lockqueue.Place, reason string) {
 	own := e.place
 	if entries := q.OwnedBy(uint64(e.Session.Owner), e.Holder); len(entries) > 0 && entries[0].Number < own.Number {
 		return entries[0], "the session already has an entry for this lock in another mode or with another prefix; " +
@@ -145,14 +145,14 @@ func (t *Table) RemainingLease(ctx context.Context, c *service.Caller, e *Entry)
 
 // Place describes a queue entry to one caller.
 type Place struct {
-	queue.Place
+	lockqueue.Place
 	Znode   *znode.Znode
 	Session *znode.Session // may be nil
 	// Readable reports whether the caller may see the data of the znode.
 	Readable bool
 }
 
-func describe(v service.View, n *znode.Znode, p queue.Place) Place {
+func describe(v service.View, n *znode.Znode, p lockqueue.Place) Place {
 	return Place{Place: p, Znode: n, Session: v.Session(n.Owner()), Readable: v.Can(n, acl.Read)}
 }
 
@@ -160,7 +160,7 @@ func describe(v service.View, n *znode.Znode, p queue.Place) Place {
 // number of all entries.
 func (t *Table) Inspect(v service.View, lock *znode.Znode, visit func(p Place, holds bool) bool) int {
 	q := t.queueAt(v.Unchecked(), lock.Path())
-	q.All(func(p queue.Place, holds bool) bool {
+	q.All(func(p lockqueue.Place, holds bool) bool {
 		return visit(describe(v, v.Unchecked().Tree.Get(lock.Path().Child(p.Name)), p), holds)
 	})
 	return q.Len()

@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"holt/httpapi/apitest"
+	"holt/httpapi/internal/lockqueue"
 	"holt/httpapi/internal/locks"
-	"holt/httpapi/queue"
+	"holt/internal/service"
 	"holt/raftfsm/znode"
-	"holt/sessions/service"
 	"holt/tests/tier"
 )
 
 var (
 	printer   = znode.MustPath("/printer")
-	exclusive = queue.Kind{}
-	shared    = queue.Kind{Shared: true}
+	exclusive = lockqueue.Kind{}
+	shared    = lockqueue.Kind{Shared: true}
 )
 
 // fixture is a Table on an in-memory member. Each holder has a session of its own.
@@ -68,10 +68,10 @@ func (f *fixture) request(holder string) (*service.Caller, locks.Request) {
 }
 
 // acquire queues a holder, which then waits in the background for up to a minute.
-func (f *fixture) acquire(holder string, kind queue.Kind) *locks.Entry {
+func (f *fixture) acquire(holder string, kind lockqueue.Kind) *locks.Entry {
 	f.t.Helper()
 	c, r := f.request(holder)
-	name := queue.Prefix(r.Session.Owner.String(), holder, kind, queue.DefaultMark)
+	name := lockqueue.Prefix(r.Session.Owner.String(), holder, kind, lockqueue.DefaultMark)
 	e, res, err := f.Enqueue(f.t.Context(), c, r, znode.QueueOp(znode.Prefix(printer.Child(name)), ""))
 	if e == nil {
 		f.t.Fatalf("Enqueue() by %s = %+v, %v, want an entry", holder, res, err)
@@ -183,7 +183,7 @@ func TestALockWaitEndsOnEntryDeletionSessionExpiryOrTimeout(t *testing.T) {
 func TestAConflictingEntryIsRejectedAndDeleted(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire("ann", shared)
-		rejected := f.acquire("bob", queue.Kind{Shared: true, Limit: 2})
+		rejected := f.acquire("bob", lockqueue.Kind{Shared: true, Limit: 2})
 		f.expect("ann holds", "bob gets node_exists")
 		if _, err := f.view(&service.Caller{}).Get(rejected.Path()); err == nil {
 			f.t.Errorf("the rejected entry %s still exists, want it deleted", rejected.Path())

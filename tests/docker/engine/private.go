@@ -9,9 +9,9 @@ import (
 	"runtime"
 	"strings"
 
-	"holt/cmd/holt/processtest"
 	"holt/tests/harness"
 	"holt/tests/needs"
+	"holt/tests/processtest"
 )
 
 // insideVariable is the environment variable that is set for the process inside the namespaces. Its value is the

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/internal/base/plural"
 )
 
 type ACL struct {

@@ -7,11 +7,11 @@ import (
 	"io"
 	"slices"
 
-	"holt/cmd/holt/access"
+	"holt/cmd/holt/internal/access"
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/internal/base/plural"
 )
 
 // maxUnlistedWarnings limits the rules that holt access apply names as missing from the file.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/term"
 
-	"holt/cmd/holt/atomicfile"
+	"holt/internal/base/atomicfile"
 	"holt/raftfsm/acl"
 )
 

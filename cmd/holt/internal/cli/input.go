@@ -11,8 +11,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"holt/cmd/holt/backup"
 	"holt/httpapi/client"
+	"holt/internal/member/backup"
 )
 
 // OpenInput opens a file, an s3:// URL or standard input.

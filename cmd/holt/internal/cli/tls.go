@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/certs"
+	"holt/internal/base/certs"
 )
 
 // TLSFiles holds the paths of the CA, client certificate and key files. An empty path means that there is no such

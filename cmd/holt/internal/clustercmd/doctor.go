@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"holt/cmd/holt/atomicfile"
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/internal/base/atomicfile"
+	"holt/internal/base/plural"
 )
 
 type Doctor struct {

@@ -7,7 +7,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 type clusterInitCmd struct {

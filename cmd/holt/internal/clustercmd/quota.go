@@ -8,9 +8,9 @@ import (
 	"text/tabwriter"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/setting"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/internal/base/setting"
 )
 
 type Quota struct {

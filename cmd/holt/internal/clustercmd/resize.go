@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/statefulset"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
-	"holt/raftfsm/textfile"
+	"holt/internal/base/background"
+	"holt/internal/base/textfile"
+	"holt/internal/member/statefulset"
 )
 
 const (

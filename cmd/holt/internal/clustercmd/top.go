@@ -16,7 +16,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 const (

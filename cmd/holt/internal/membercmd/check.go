@@ -13,8 +13,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/internal/base/filename"
 	"holt/raftfsm"
-	"holt/raftfsm/filename"
 	"holt/raftfsm/guard"
 )
 

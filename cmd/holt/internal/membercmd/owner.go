@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holt/cmd/holt/shellwords"
-	"holt/raftfsm/filename"
+	"holt/internal/base/filename"
+	"holt/internal/base/shellwords"
 	"holt/raftfsm/guard"
 )
 

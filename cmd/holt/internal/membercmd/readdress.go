@@ -9,8 +9,8 @@ import (
 	"text/tabwriter"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/member"
-	"holt/cmd/holt/setting"
+	"holt/internal/base/setting"
+	"holt/internal/member"
 	"holt/raftfsm"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/member"
+	"holt/internal/member"
 	"holt/raftfsm/guard"
 )
 

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/leash"
+	"holt/cmd/holt/internal/leash"
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 type queueWorkCmd struct {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/leash"
+	"holt/cmd/holt/internal/leash"
 	"holt/httpapi/client"
-	"holt/raftfsm/background"
+	"holt/internal/base/background"
 )
 
 // checkExitWait is how long a health check that has been killed may take to exit before holt stops waiting for it.

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"holt/cmd/holt/atomicfile"
-	"holt/raftfsm/filename"
+	"holt/internal/base/atomicfile"
+	"holt/internal/base/filename"
 )
 
 // renderedFile is the output file of holt render, together with its check and reload commands.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"holt/cmd/holt/leash"
+	"holt/cmd/holt/internal/leash"
 )
 
 // shellArgs returns the arguments that run a command line in the system's shell.

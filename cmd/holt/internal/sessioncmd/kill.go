@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/internal/base/plural"
 )
 
 type sessionKillCmd struct {

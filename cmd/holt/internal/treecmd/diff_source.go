@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"holt/cmd/holt/backup"
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/internal/document"
+	"holt/internal/member/backup"
 	"holt/raftfsm/znode"
-	"holt/sessions/document"
 )
 
 // treeSide is a cursor over one of the two subtrees being compared. Znodes arrive in export order, so the two sides can

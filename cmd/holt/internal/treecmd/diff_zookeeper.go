@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/zookeeper"
+	"holt/internal/zookeeper/migrate"
 )
 
 // namesZookeeper reports whether an argument of diff names a running ZooKeeper.
@@ -32,14 +32,14 @@ func (cmd *Diff) openZookeeperSides(ctx context.Context, con *cli.Console, args 
 		if !namesZookeeper(arg) {
 			continue
 		}
-		live, err := zookeeper.Dial(ctx, arg, zookeeper.Options{Timeout: cmd.Timeout, User: cmd.ZookeeperUser, Password: password})
+		live, err := migrate.Dial(ctx, arg, migrate.Options{Timeout: cmd.Timeout, User: cmd.ZookeeperUser, Password: password})
 		if err != nil {
 			return err
 		}
 		pull, stop := iter.Pull2(live.Lines(ctx, !cmd.NoData))
 		next := func() ([]byte, error) {
 			switch line, err, ok := pull(); {
-			case !ok, absent && errors.As(err, new(*zookeeper.MissingError)):
+			case !ok, absent && errors.As(err, new(*migrate.MissingError)):
 				return nil, io.EOF
 			case err != nil:
 				return nil, fmt.Errorf("%s: %w", arg, err)

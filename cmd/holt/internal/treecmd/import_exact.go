@@ -10,22 +10,22 @@ import (
 	"slices"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/plural"
-	"holt/cmd/holt/zookeeper"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/internal/base/plural"
+	"holt/internal/zookeeper/migrate"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 )
 
 // exactReport is the output of import --exact --json.
 type exactReport struct {
-	*wire.Restored                      // nil unless the import was applied
-	ZooKeeper      *zookeeper.Preflight `json:"zookeeper"`
+	*wire.Restored                    // nil unless the import was applied
+	ZooKeeper      *migrate.Preflight `json:"zookeeper"`
 }
 
 // exactSources validates the flags of --exact and pairs the sources with their log directories.
-func (cmd *Import) exactSources() ([]zookeeper.Source, error) {
+func (cmd *Import) exactSources() ([]migrate.Source, error) {
 	switch {
 	case len(cmd.FromZookeeper) == 0:
 		return nil, cli.Usagef("--exact requires --from-zookeeper")
@@ -36,8 +36,8 @@ func (cmd *Import) exactSources() ([]zookeeper.Source, error) {
 	case cmd.KeyFlags != cli.KeyFlags{}:
 		return nil, cli.Usagef("--exact takes no idempotency key; without --replace, repeating it is safe")
 	}
-	sources := make([]zookeeper.Source, len(cmd.FromZookeeper))
-	var paired []*zookeeper.Source
+	sources := make([]migrate.Source, len(cmd.FromZookeeper))
+	var paired []*migrate.Source
 	for i, path := range cmd.FromZookeeper {
 		sources[i].Path = path
 		// A zoo.cfg names its own dataLogDir, so it takes a --log-dir only if every source has one.
@@ -62,7 +62,7 @@ func (cmd *Import) importExact(ctx context.Context, con *cli.Console, c *client.
 	}
 	shown := con.Progress("import", false)
 	defer shown.End()
-	state, report, err := zookeeper.ReadExact(ctx, sources, zookeeper.ExactOptions{
+	state, report, err := migrate.ReadExact(ctx, sources, migrate.ExactOptions{
 		DropACLs: cmd.DropACLs, Rehearsal: cmd.DryRun, Progress: shown.Step,
 	})
 	if err != nil {
@@ -76,9 +76,9 @@ func (cmd *Import) importExact(ctx context.Context, con *cli.Console, c *client.
 	case cmd.DryRun:
 		shown.Step("checking the cluster")
 		if err := cmd.checkCluster(ctx, c, report); err != nil {
-			report.Add(zookeeper.Blocker, "the cluster could not be checked: %v", err)
+			report.Add(migrate.Blocker, "the cluster could not be checked: %v", err)
 		} else if err := checkAccess(ctx, c, state.Tree, report); err != nil {
-			report.Add(zookeeper.Warning, "some settings that can lock clients out could not be checked: %v", err)
+			report.Add(migrate.Warning, "some settings that can lock clients out could not be checked: %v", err)
 		}
 	case !report.Blocked():
 		if done, err = cmd.sendExact(ctx, c, state, shown); err != nil {
@@ -111,7 +111,7 @@ func (cmd *Import) sendExact(ctx context.Context, c *client.Client, state *znode
 }
 
 // checkCluster adds the findings about the cluster that would receive the import.
-func (cmd *Import) checkCluster(ctx context.Context, c *client.Client, report *zookeeper.Preflight) error {
+func (cmd *Import) checkCluster(ctx context.Context, c *client.Client, report *migrate.Preflight) error {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (cmd *Import) checkCluster(ctx context.Context, c *client.Client, report *z
 		return err
 	}
 	if !slices.ContainsFunc(identities, func(id wire.Identity) bool { return id.Scheme == acl.Super.String() }) {
-		report.Add(zookeeper.Warning, "this login is neither the superuser nor in the group superusers, "+
+		report.Add(migrate.Warning, "this login is neither the superuser nor in the group superusers, "+
 			"which the import needs if the cluster has HOLT_SUPER")
 	}
 	if cluster.AwaitingData { // The tree is empty, and cannot be read.
@@ -130,13 +130,13 @@ func (cmd *Import) checkCluster(ctx context.Context, c *client.Client, report *z
 	}
 	root, err := c.Stat(ctx, "/", client.Linearizable)
 	if err == nil && root.Stat.NumChildren > 0 && !cmd.Replace {
-		report.Add(zookeeper.Blocker, "the cluster's tree is not empty; use a new cluster, or --replace")
+		report.Add(migrate.Blocker, "the cluster's tree is not empty; use a new cluster, or --replace")
 	}
 	return err
 }
 
 // checkAccess adds the findings about how the cluster treats ZooKeeper's clients. It checks as much as it can despite an error.
-func checkAccess(ctx context.Context, c *client.Client, imported *znode.Tree, report *zookeeper.Preflight) error {
+func checkAccess(ctx context.Context, c *client.Client, imported *znode.Tree, report *migrate.Preflight) error {
 	members, membersErr := c.ZooKeeperPorts(ctx)
 	accounts, accountsErr := c.Users(ctx)
 	if len(members) > 0 {
@@ -152,14 +152,14 @@ func checkAccess(ctx context.Context, c *client.Client, imported *znode.Tree, re
 }
 
 // printExact prints the report, and the result of the import if done is not nil. The settings are listed only in a dry run.
-func (cmd *Import) printExact(con *cli.Console, report *zookeeper.Preflight, done *wire.Restored) error {
+func (cmd *Import) printExact(con *cli.Console, report *migrate.Preflight, done *wire.Restored) error {
 	if cmd.JSON {
 		return cli.WriteJSON(con.Out, exactReport{done, report})
 	}
 	lines := report.Summary()
-	for _, severity := range []zookeeper.Severity{zookeeper.Blocker, zookeeper.Warning, zookeeper.Setting} {
+	for _, severity := range []migrate.Severity{migrate.Blocker, migrate.Warning, migrate.Setting} {
 		for _, f := range report.Findings {
-			if f.Severity == severity && (cmd.DryRun || severity != zookeeper.Setting) {
+			if f.Severity == severity && (cmd.DryRun || severity != migrate.Setting) {
 				lines = append(lines, fmt.Sprintf("%s: %s", f.Severity, f.Text))
 			}
 		}

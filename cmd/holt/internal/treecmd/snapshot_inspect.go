@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/plural"
+	"holt/internal/base/plural"
 	"holt/raftfsm/znode"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/cmd/holt/backup"
+	"holt/internal/member/backup"
 	"holt/raftfsm/znode"
 )
 

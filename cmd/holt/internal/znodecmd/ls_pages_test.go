@@ -19,7 +19,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
+	"holt/internal/service/limits"
 	"holt/tests/testutil"
 )
 

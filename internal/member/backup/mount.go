@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+
+	"holt/internal/base/filename"
+)
+
+// DirectoryPreparer creates a backup directory, but not in place of a share that has been unmounted. A member may be
+// permitted to write to the bare mount point, and its backups would then silently go to its own disk.
+//
+// It remembers the deepest mount point that it has seen at or above the directory, so a share may also be mounted late.
+// It is not safe for concurrent use.
+type DirectoryPreparer struct {
+	dir          string
+	mountPoint   string // "" until one has been seen
+	isMountPoint func(path string) bool
+}
+
+// NewDirectoryPreparer returns a DirectoryPreparer for dir. It does not access the file system.
+func NewDirectoryPreparer(dir string) *DirectoryPreparer {
+	return &DirectoryPreparer{dir: dir, isMountPoint: isMountPoint}
+}
+
+// Prepare creates the directory if it is missing. It fails while the remembered path is no longer a mount point.
+func (p *DirectoryPreparer) Prepare() error {
+	switch current := p.deepestMountPoint(); {
+	case !isBelow(p.mountPoint, current):
+		p.mountPoint = current
+	case !p.isMountPoint(p.mountPoint):
+		return fmt.Errorf("%s is no longer a mount point; mount it again, or restart the member to write backups without it", p.mountPoint)
+	}
+	return os.MkdirAll(p.dir, 0o700)
+}
+
+// deepestMountPoint returns the nearest mount point at or above the directory, after following symbolic links. The root
+// directory is reported as "".
+func (p *DirectoryPreparer) deepestMountPoint() string {
+	path, _ := filename.Abs(p.dir) // Without a working directory, the path is empty and MkdirAll fails.
+	for ; path != filename.Dir(path); path = filename.Dir(path) {
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			path = resolved
+			if p.isMountPoint(path) {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// isMountPoint reports whether a reachable file system is mounted at an absolute path that has no symbolic links. It reports
+// false on Windows, where the path of a missing share cannot be created.
+func isMountPoint(path string) bool {
+	// The dot makes an automounter bring back a share that was merely idle, which mountinfo avoids.
+	if _, err := os.Stat(path + "/."); err != nil {
+		return false
+	}
+	mounted, err := mountinfo.Mounted(path)
+	return err == nil && mounted
+}
+
+// isBelow reports whether path is a descendant of dir.
+func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+string(filepath.Separator)) }

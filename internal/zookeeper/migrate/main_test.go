@@ -1,0 +1,10 @@
+package migrate
+
+import (
+	"os"
+	"testing"
+
+	"holt/tests/needs"
+)
+
+func TestMain(m *testing.M) { os.Exit(needs.Main(m)) }
