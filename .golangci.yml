@@ -28,13 +28,18 @@ linters:
       checks: [all, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1001, -QF1008]
     depguard:
       rules:
-        znode:
+        # Each rule covers a directory and everything below it, so a new package needs no new rule.
+        base: # knows nothing about znodes, Raft or clients
           list-mode: strict
-          files: ["**/raftfsm/znode/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/acl, github.com/cespare/xxhash/v2, github.com/tidwall/btree]
+          files: ["**/internal/base/**", "!$test"]
+          allow: [$gostd, holt/internal/base, github.com/tidwall/jsonc, go.yaml.in/yaml/v3, golang.org/x/sys/unix, golang.org/x/text, mvdan.cc/sh/v3/syntax]
+        state:
+          list-mode: strict
+          files: ["**/raftfsm/{acl,znode,command,watch}/**", "!$test"]
+          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/znode, github.com/cespare/xxhash/v2, github.com/tidwall/btree]
         pure: # every member must compute the same result, so no clock, randomness, disk, network or logging
           list-mode: lax
-          files: ["**/raftfsm/znode/*.go", "**/raftfsm/acl/*.go", "**/raftfsm/command/*.go", "!$test"]
+          files: ["**/raftfsm/{acl,znode,command}/**", "!$test"]
           allow: [net/netip] # parses addresses and does no I/O
           deny:
             - {pkg: time, desc: "pass the time in the command"}
@@ -44,316 +49,91 @@ linters:
             - {pkg: net, desc: "the state machine does no I/O"}
             - {pkg: context, desc: "the state machine never blocks"}
             - {pkg: log, desc: "the state machine does no I/O"}
-        acl:
+        disk-and-network: # stores and carries bytes without knowing what they mean
           list-mode: strict
-          files: ["**/raftfsm/acl/*.go", "!$test"]
-          allow: [$gostd]
-        background:
-          list-mode: strict
-          files: ["**/internal/base/acceptahead/*.go", "**/internal/base/background/*.go", "**/internal/base/dirsync/*.go", "**/internal/base/filename/*.go", "**/internal/base/logthrottle/*.go", "!$test"]
-          allow: [$gostd]
-        command:
-          list-mode: strict
-          files: ["**/raftfsm/command/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/znode]
-        watch:
-          list-mode: strict
-          files: ["**/raftfsm/watch/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/znode]
-        guard:
-          list-mode: strict
-          files: ["**/raftfsm/guard/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/dirsync, holt/internal/base/filename, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
-        journal:
-          list-mode: strict
-          files: ["**/raftfsm/journal/*.go", "!$test"]
-          allow: [$gostd, github.com/hashicorp/raft$]
-        peer:
-          list-mode: strict
-          files: ["**/raftfsm/peer/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/logthrottle, holt/internal/base/background, holt/internal/base/certs, holt/internal/base/socket, github.com/hashicorp/raft$, golang.org/x/sys/unix]
-        socket:
-          list-mode: strict
-          files: ["**/internal/base/socket/*.go", "!$test"]
-          allow: [$gostd, golang.org/x/sys/unix]
-        certs:
-          list-mode: strict
-          files: ["**/internal/base/certs/*.go", "**/internal/base/textfile/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/internal/base/textfile, golang.org/x/text]
-        reaper:
-          list-mode: strict
-          files: ["**/raftfsm/reaper/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/raftfsm/znode]
+          files: ["**/raftfsm/{guard,journal,peer}/**", "!$test"]
+          allow: [$gostd, holt/internal/base, holt/raftfsm/journal, github.com/hashicorp/, go.etcd.io/bbolt, golang.org/x/sys/unix]
         raftfsm:
           list-mode: strict
-          files: ["**/raftfsm/*.go", "!$test"]
-          allow:
-            - $gostd
-            - holt/internal/base/logthrottle
-            - holt/internal/base/dirsync
-            - holt/internal/base/filename
-            - holt/internal/base/background
-            - holt/raftfsm/acl
-            - holt/raftfsm/command
-            - holt/raftfsm/guard
-            - holt/raftfsm/internal/simulation
-            - holt/raftfsm/journal
-            - holt/raftfsm/peer
-            - holt/raftfsm/watch
-            - holt/raftfsm/znode
-            - github.com/hashicorp/raft$
-            - github.com/hashicorp/go-hclog
-            - github.com/klauspost/compress
-            - golang.org/x/sys/unix
+          files: ["**/raftfsm/**", "!**/raftfsmtest/**", "!$test"]
+          allow: [$gostd, holt/internal/base, holt/raftfsm, github.com/hashicorp/, github.com/cespare/xxhash/v2, github.com/klauspost/compress,
+            github.com/tidwall/btree, go.etcd.io/bbolt, golang.org/x/sys/unix]
         sessions:
           list-mode: strict
           files: ["**/sessions/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/raftfsm/command, holt/raftfsm/znode]
-        limits:
+          allow: [$gostd, holt/internal/base, holt/raftfsm/command, holt/raftfsm/znode]
+        document:
           list-mode: strict
-          files: ["**/internal/service/limits/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/internal/base/socket]
-        audit:
+          files: ["**/internal/document/**", "!$test"]
+          allow: [$gostd, holt/internal/base, holt/internal/document, holt/raftfsm/acl, holt/raftfsm/znode, github.com/magiconair/properties,
+            github.com/tidwall/jsonc, go.yaml.in/yaml/v3]
+        service: # declares the interfaces that it needs, so it imports neither raftfsm itself nor sessions
           list-mode: strict
-          files: ["**/internal/service/audit/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background]
-        login:
-          list-mode: strict
-          files: ["**/internal/service/login/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/acl, holt/internal/base/certs, holt/raftfsm/znode, golang.org/x/crypto/bcrypt, github.com/go-jose/go-jose/v4/json]
-        sasl:
-          list-mode: strict
-          files: ["**/internal/service/login/sasl/*.go", "!**/krb5.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/internal/base/textfile, holt/raftfsm/acl, holt/internal/service/login$]
+          files: ["**/internal/service/**", "!**/sasl/krb5.go", "!$test"]
+          allow: [$gostd, holt/internal/base, holt/internal/document$, holt/internal/service, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch,
+            holt/raftfsm/znode, github.com/go-jose/go-jose/v4, github.com/tidwall/btree, go.yaml.in/yaml/v3, golang.org/x/crypto/bcrypt]
         krb5: # the only file that may use the Kerberos library
           list-mode: strict
-          files: ["**/internal/service/login/sasl/krb5.go"]
+          files: ["**/sasl/krb5.go"]
           allow: [$gostd, github.com/jcmturner/gofork/encoding/asn1, github.com/jcmturner/gokrb5/v8]
-        jwt:
-          list-mode: strict
-          files: ["**/internal/service/login/jwt/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/filename, holt/internal/base/background, holt/internal/base/textfile, holt/internal/base/certs, holt/internal/base/yamlfile, holt/internal/service/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
-        service:
-          list-mode: strict
-          files: ["**/internal/service/*.go", "!$test"]
-          allow: [$gostd, github.com/tidwall/btree, holt/internal/base/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/internal/service/audit, holt/internal/document, holt/internal/service/limits, holt/internal/service/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
-          files: ["**/sessions/**/*.go", "**/httpapi/internal/locks/*.go", "!**/internal/service/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
+          files: ["**/sessions/*.go", "**/internal/{service,document,locks}/**", "**/httpapi/treeline/**",
+            "!**/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
           deny:
             - {pkg: net/http, desc: "HTTP belongs in httpapi"}
-        wire:
-          list-mode: strict
-          files: ["**/httpapi/wire/*.go", "**/internal/base/units/*.go", "!$test"]
-          allow: [$gostd]
-        codec:
-          list-mode: strict
-          files: ["**/httpapi/codec/*.go", "!$test"]
-          allow: [$gostd, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/watch, holt/raftfsm/znode]
-        client:
-          list-mode: strict
-          files: ["**/httpapi/client/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/httpapi/client/internal, holt/httpapi/internal/lockqueue, holt/httpapi/wire, holt/raftfsm/acl, holt/internal/base/certs, github.com/r3labs/sse/v2]
-        recipes:
-          list-mode: strict
-          files: ["**/httpapi/client/recipes/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/httpapi/client, holt/httpapi/wire]
-        queue:
-          list-mode: strict
-          files: ["**/httpapi/internal/lockqueue/*.go", "!$test"]
-          allow: [$gostd, github.com/tidwall/btree]
-        locks:
-          list-mode: strict
-          files: ["**/httpapi/internal/locks/*.go", "!$test"]
-          allow: [$gostd, github.com/tidwall/btree, holt/httpapi/internal/lockqueue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode, holt/internal/service]
-        metrics:
-          list-mode: strict
-          files: ["**/httpapi/metrics/*.go", "!$test"]
-          allow: [$gostd, holt/httpapi$, github.com/prometheus/client_golang/prometheus, github.com/prometheus/client_model/go]
         httpapi:
           list-mode: strict
-          files: ["**/httpapi/*.go", "!$test"]
-          allow:
-            - $gostd
-            - holt/internal/base/acceptahead
-            - holt/internal/base/logthrottle
-            - holt/internal/base/background
-            - holt/httpapi/codec
-            - holt/httpapi/internal/locks
-            - holt/httpapi/internal/lockqueue
-            - holt/internal/base/units
-            - holt/httpapi/wire
-            - holt/raftfsm/acl
-            - holt/internal/base/certs
-            - holt/raftfsm/command
-            - holt/internal/base/socket
-            - holt/raftfsm/znode
-            - holt/internal/service/audit
-            - holt/internal/document
-            - holt/internal/service/limits
-            - holt/internal/service/login
-            - holt/internal/service
-            - github.com/cespare/xxhash/v2
-            - github.com/go-chi/chi/v5
+          files: ["**/httpapi/*.go", "**/httpapi/{apitest,codec,metrics,treeline,internal/locks}/**", "!$test"]
+          allow: [$gostd, holt/httpapi$, holt/httpapi/codec, holt/httpapi/internal, holt/httpapi/treeline, holt/httpapi/wire, holt/internal/base,
+            holt/internal/document$, holt/internal/service, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode,
+            github.com/cespare/xxhash/v2, github.com/go-chi/chi/v5, github.com/prometheus/, github.com/tidwall/btree]
+        client: # applications link all of this, so it names single packages
+          list-mode: strict
+          files: ["**/httpapi/{client,wire,internal/lockqueue}/**", "!**/clienttest/**", "!$test"]
+          allow: [$gostd, holt/httpapi/client$, holt/httpapi/client/internal, holt/httpapi/internal/lockqueue, holt/httpapi/wire, holt/internal/base/background,
+            holt/internal/base/certs, holt/raftfsm/acl, github.com/r3labs/sse/v2, github.com/tidwall/btree]
+        zookeeper-server:
+          list-mode: strict
+          files: ["**/internal/zookeeper/{server,jute,fourletter}/**", "!$test"]
+          allow: [$gostd, holt/internal/base, holt/internal/service, holt/internal/zookeeper/fourletter, holt/internal/zookeeper/jute,
+            holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode]
+        zookeeper-migrate:
+          list-mode: strict
+          files: ["**/internal/zookeeper/migrate/**", "!$test"]
+          allow: [$gostd, holt/httpapi/wire, holt/internal/base, holt/internal/zookeeper/fourletter, holt/internal/zookeeper/jute, holt/raftfsm/acl,
+            holt/raftfsm/command, holt/raftfsm/znode, github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
         web:
           list-mode: strict
           files: ["**/web/*.go", "!$test"]
           allow: [$gostd]
-        bench:
-          list-mode: strict
-          files: ["**/cmd/holt/internal/bench/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/internal/base/plural, holt/httpapi/client, holt/httpapi/wire]
-        zookeeper:
-          list-mode: strict
-          files: ["**/internal/zookeeper/migrate/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/dirsync, holt/internal/base/filename, holt/internal/base/textfile, holt/internal/base/atomicfile, holt/internal/base/plural, holt/internal/base/setting, holt/internal/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
-            github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
-        jute:
-          list-mode: strict
-          files: ["**/internal/zookeeper/jute/*.go", "!$test"]
-          allow: [$gostd]
-        zookeeper-server:
-          list-mode: strict
-          files: ["**/internal/zookeeper/server/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/logthrottle, holt/internal/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/internal/base/socket, holt/raftfsm/znode, holt/internal/service/limits, holt/internal/service/login, holt/internal/service]
-        setting:
-          list-mode: strict
-          files: ["**/internal/base/setting/*.go", "**/internal/base/atomicfile/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/dirsync, holt/internal/base/filename, holt/internal/base/textfile, holt/internal/base/units, golang.org/x/sys/unix]
-        complete:
-          list-mode: strict
-          files: ["**/cmd/holt/internal/complete/*.go"]
-          allow: [$gostd, github.com/alecthomas/kong]
-        access:
-          list-mode: strict
-          files: ["**/cmd/holt/internal/access/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/textfile, holt/internal/base/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/internal/service, holt/internal/base/yamlfile, go.yaml.in/yaml/v3]
-        source: # reads plain files for both the command line and a member
-          list-mode: strict
-          files: ["**/internal/document/source/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/filename, holt/internal/document, holt/internal/base/textfile, holt/raftfsm/znode]
-        document:
-          list-mode: strict
-          files: ["**/internal/document/*.go", "**/internal/base/yamlfile/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/yamlfile, holt/raftfsm/acl, holt/internal/base/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3,
-            github.com/magiconair/properties, github.com/tidwall/jsonc]
-        statefulset:
-          list-mode: strict
-          files: ["**/internal/member/statefulset/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/textfile, holt/httpapi/wire]
-        diagnosis:
-          list-mode: strict
-          files: ["**/internal/member/diagnosis/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/internal/base/plural, holt/httpapi/wire, holt/raftfsm$, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/peer, holt/raftfsm/znode]
-        backup:
-          list-mode: strict
-          files: ["**/internal/member/backup/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/filename, holt/internal/base/background, holt/internal/base/certs, holt/internal/base/textfile, holt/internal/base/atomicfile, holt/internal/base/plural, holt/internal/base/shellwords,
-            holt/raftfsm/znode, filippo.io/age, github.com/minio/minio-go/v7, github.com/moby/sys/mountinfo, gopkg.in/ini.v1]
         member: # wires the packages of a server together, independently of the command line
           list-mode: strict
-          files: ["**/internal/member/*.go", "!$test"]
-          allow:
-            - $gostd
-            - holt/internal/base/filename
-            - holt/internal/base/background
-            - holt/internal/base/atomicfile
-            - holt/internal/member/backup
-            - holt/internal/member/diagnosis
-            - holt/internal/document/source
-            - holt/internal/base/setting
-            - holt/internal/member/statefulset
-            - holt/internal/service/login/users
-            - holt/internal/zookeeper/server
-            - holt/httpapi
-            - holt/raftfsm$
-            - holt/raftfsm/acl
-            - holt/internal/base/certs
-            - holt/raftfsm/command
-            - holt/internal/base/textfile
-            - holt/raftfsm/guard
-            - holt/raftfsm/peer
-            - holt/raftfsm/reaper
-            - holt/raftfsm/watch
-            - holt/raftfsm/znode
-            - holt/sessions
-            - holt/web
-            - github.com/kelseyhightower/envconfig
-            - github.com/prometheus/client_golang/prometheus
-            - github.com/prometheus/common/expfmt
-        users:
-          list-mode: strict
-          files: ["**/internal/service/login/users/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/background, holt/internal/base/textfile, holt/internal/base/atomicfile, holt/raftfsm/acl, holt/internal/service/login, golang.org/x/crypto/bcrypt]
-        leash:
-          list-mode: strict
-          files: ["**/cmd/holt/internal/leash/*.go", "!$test"]
-          allow: [$gostd, golang.org/x/sys/unix]
-        prompt:
-          list-mode: strict
-          files: ["**/cmd/holt/internal/prompt/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/filename, holt/internal/base/textfile, holt/cmd/holt/internal/complete, golang.org/x/term]
-        demo:
-          list-mode: strict
-          files: ["**/cmd/holt/internal/demo/*.go", "!$test"]
-          allow: [$gostd, holt/internal/base/filename, holt/internal/base/background, holt/httpapi/client, holt/httpapi/wire]
-        main: # lists the subcommands, and is the only package that may import their groups
-          list-mode: strict
-          files: ["**/cmd/holt/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, holt/internal/base/textfile, github.com/alecthomas/kong]
-        cmd: # client subcommands use only the HTTP API and the formats of exports and backups; no group imports another
-          list-mode: strict
-          files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go"]
-          allow:
-            - $gostd
-            - holt/internal/base/filename
-            - holt/internal/base/background
-            - holt/internal/base/atomicfile
-            - holt/cmd/holt/internal/access
-            - holt/internal/member/backup
-            - holt/cmd/holt/internal/cli$
-            - holt/cmd/holt/internal/linediff
-            - holt/internal/document/source
-            - holt/cmd/holt/internal/leash
-            - holt/internal/base/plural
-            - holt/cmd/holt/internal/prompt
-            - holt/cmd/holt/internal/render
-            - holt/internal/base/shellwords
-            - holt/internal/base/setting
-            - holt/internal/member/statefulset
-            - holt/internal/service/login/users
-            - holt/internal/zookeeper/migrate
-            - holt/httpapi$
-            - holt/httpapi/codec
-            - holt/httpapi/client
-            - holt/httpapi/wire
-            - holt/raftfsm/acl
-            - holt/internal/base/certs
-            - holt/raftfsm/command
-            - holt/internal/base/textfile
-            - holt/raftfsm/znode
-            - holt/internal/document
-            - github.com/alecthomas/kong
-            - github.com/netresearch/go-cron
-            - golang.org/x/sys/unix
-            - golang.org/x/term
-        cmd-member: # subcommands that run a member or work on its data directory
-          list-mode: strict
-          files: ["**/cmd/holt/internal/membercmd/*.go", "!$test"]
-          allow:
-            - $gostd
-            - holt/internal/base/filename
-            - holt/cmd/holt/internal/cli$
-            - holt/internal/member
-            - holt/internal/base/plural
-            - holt/internal/base/setting
-            - holt/httpapi/client
-            - holt/httpapi/wire
-            - holt/internal/base/shellwords
-            - holt/raftfsm$
-            - holt/raftfsm/guard
-            - github.com/alecthomas/kong
-            - golang.org/x/sys/unix
+          files: ["**/internal/member/**", "!$test"]
+          allow: [$gostd, holt/httpapi, holt/internal, holt/raftfsm, holt/sessions, holt/web, filippo.io/age, github.com/kelseyhightower/envconfig,
+            github.com/minio/minio-go/v7, github.com/moby/sys/mountinfo, github.com/prometheus/, gopkg.in/ini.v1]
+        cmd: # client subcommands reach a member only through the HTTP API
+          list-mode: lax
+          files: ["**/cmd/holt/internal/**", "!**/membercmd/**", "!$test"]
+          deny:
+            - {pkg: holt/httpapi$, desc: "only a member serves HTTP; move shared code to a package below both, such as codec"}
+            - {pkg: holt/internal/zookeeper/server, desc: "only a member serves ZooKeeper's protocol; move shared code to a package below both"}
+            - {pkg: holt/internal/member$, desc: "only membercmd runs a member"}
+            - {pkg: holt/raftfsm$, desc: "only membercmd opens a data directory"}
+            - {pkg: holt/raftfsm/guard, desc: "only membercmd opens a data directory"}
+            - {pkg: holt/raftfsm/peer, desc: "only members use the peer port"}
+            - {pkg: holt/sessions, desc: "only a member keeps leases"}
+        cmd-groups: # only package main imports a group of subcommands
+          list-mode: lax
+          files: ["**/cmd/holt/internal/**", "!$test"]
+          deny:
+            - {pkg: holt/cmd/holt/internal/accesscmd, desc: "move shared code to cli"}
+            - {pkg: holt/cmd/holt/internal/clustercmd, desc: "move shared code to cli"}
+            - {pkg: holt/cmd/holt/internal/membercmd, desc: "move shared code to cli"}
+            - {pkg: holt/cmd/holt/internal/runcmd, desc: "move shared code to cli"}
+            - {pkg: holt/cmd/holt/internal/sessioncmd, desc: "move shared code to cli"}
+            - {pkg: holt/cmd/holt/internal/treecmd, desc: "move shared code to cli"}
+            - {pkg: holt/cmd/holt/internal/znodecmd, desc: "move shared code to cli"}
         peers: # the benchmark shares no code with the servers that it measures
           list-mode: strict
           files: ["**/tests/peers/**"]
@@ -364,7 +144,7 @@ linters:
           allow: [$gostd]
         black-box: # these tests reach real processes only over HTTP; they may use znode's types to describe results
           list-mode: strict
-          files: ["**/tests/**/*.go", "!**/tests/peers/**", "!**/tests/conformance/**"]
+          files: ["**/tests/**/*.go", "!**/tests/peers/**", "!**/tests/conformance/**", "!**/tests/processtest/**"]
           allow:
             - $gostd
             - holt/httpapi/client
@@ -373,7 +153,6 @@ linters:
             - holt/tests
             - holt/web # for its size budget
             - github.com/minio/minio-go/v7
-            - holt/tests/processtest
             - holt/internal/service/login/jwt/jwttest
             - holt/internal/zookeeper/jute
             - github.com/anishathalye/porcupine
