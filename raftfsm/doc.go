@@ -2,6 +2,9 @@
 // applies them to the tree and publishes states for reading. docs/design/README.md follows a request through all
 // packages.
 //
+// The packages below it hold the state machine, the log and the connections between members. Nothing that concerns a client's
+// protocol or its login belongs here.
+//
 // The package guarantees that an acknowledged transaction is not lost as long as a quorum keeps its disks, that a
 // transaction is applied at most once, and that ErrUnknown is never returned for a known outcome. It does not depend on
 // HTTP. It knows only the replicated state of sessions; an implementation of [Sessions] tracks their leases.

@@ -1,5 +1,5 @@
 // Package sessions tracks session leases: the deadline by which each session must be renewed, and the expiry of
-// sessions that miss it.
+// sessions that miss it. Only leases belong here. The rules for what a session's client may do are in package service.
 //
 // The set of sessions is replicated state, which this package does not own. The time of each session's last renewal
 // exists only in the leader's memory, so a renewal writes no log entry. Every member batches the renewals of its

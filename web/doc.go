@@ -1,4 +1,6 @@
-// Package web serves the web UI at /ui/, which shows and edits a cluster's tree in a browser.
+// Package web is holt's web UI, which shows and edits a cluster's tree in a browser at /ui/. It also shows events, locks,
+// sessions, users and the state of the members. The directory static holds the UI itself, codemirror its editor, and tests
+// its unit tests. The Go code only embeds and serves those files. docs/design/web-ui.md describes the modules.
 //
 // The UI needs nothing but the member that serves it. It consists of plain HTML, CSS and ES modules, which are served
 // from the embedded directory static exactly as they are written, compressed with gzip if the client accepts it. There

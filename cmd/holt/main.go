@@ -1,4 +1,7 @@
 // Command holt runs a cluster member (holt serve) and is the command-line client (every other subcommand).
+//
+// This package holds the table of subcommands, the help and the interactive shell. A subcommand belongs in one of the groups
+// below internal, and packaging belongs in dist. Code that a member needs belongs in the top-level directory internal.
 package main
 
 import (

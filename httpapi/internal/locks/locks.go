@@ -1,6 +1,6 @@
 // Package locks acquires, releases, inspects and lists locks.
 //
-// A lock is a queue of ephemeral znodes, which package queue orders. Exclusion depends only on the replicated tree, and not on
+// A lock is a queue of ephemeral znodes, which package lockqueue orders. Exclusion depends only on the replicated tree, and not on
 // the cache or the waiters of a Table. Permissions are those of a service.Caller, and errors those of package service. Parsing,
 // admission and the length of a wait are left to the protocol.
 package locks
