@@ -93,6 +93,9 @@ var awsLine = regexp.MustCompile(`(?m)^((?:=[ \t]*(?:"[^"\n]*"|'[^'\n]*')|.)*?)(
 func readAWSFile(pathVariable, base string) (*ini.File, error) {
 	home, _ := os.UserHomeDir()
 	name := cmp.Or(variable(pathVariable), filename.Join(home, ".aws", base))
+	if rest, ok := strings.CutPrefix(name, "~/"); ok { // AWS's own tools expand it.
+		name = filename.Join(home, rest)
+	}
 	text, err := textfile.ReadText(name, maxAWSFileBytes)
 	if errors.Is(err, fs.ErrNotExist) || (errors.As(err, new(*fs.PathError)) && variable(pathVariable) == "") {
 		return ini.Empty(), nil // A service often has no home directory, or may not read it.
@@ -133,6 +136,11 @@ func readProfile() (map[string]string, error) {
 	}
 	profile := profileName()
 	section := file.Section("profile " + profile)
+	for _, quote := range []string{`"`, `'`} { // AWS's tools quote a name that contains a space.
+		if len(section.Keys()) == 0 {
+			section = file.Section("profile " + quote + profile + quote)
+		}
+	}
 	if profile == "default" && len(section.Keys()) == 0 {
 		section = file.Section(profile)
 	}

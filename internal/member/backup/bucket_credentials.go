@@ -103,6 +103,8 @@ func profileCredentials(c *credentials.CredContext) (credentials.Value, error) {
 	switch {
 	case (id == "") != (secret == ""):
 		return credentials.Value{}, errors.New("aws_access_key_id and aws_secret_access_key must be set together")
+	case profile["role_arn"] != "" && variable("AWS_WEB_IDENTITY_TOKEN_FILE") == "":
+		return credentials.Value{}, errors.New("role_arn is not supported; replace it with a credential_process that assumes the role")
 	case id != "":
 		return credentials.Value{AccessKeyID: id, SecretAccessKey: secret, SessionToken: profile["aws_session_token"], SignerType: credentials.SignatureV4}, nil
 	case profile["sso_role_name"] != "":
@@ -113,8 +115,6 @@ func profileCredentials(c *credentials.CredContext) (credentials.Value, error) {
 			ctx = c.Context
 		}
 		return runCredentialProcess(ctx, profile["credential_process"])
-	case profile["role_arn"] != "" && variable("AWS_WEB_IDENTITY_TOKEN_FILE") == "":
-		return credentials.Value{}, errors.New("role_arn is not supported; use a credential_process that assumes the role")
 	}
 	return credentials.Value{}, nil
 }

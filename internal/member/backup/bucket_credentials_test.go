@@ -21,6 +21,7 @@ func TestAnAWSProfileSuppliesCredentialsOrReportsWhyItCannot(t *testing.T) {
 		{"aws_secret_access_key = hunter2", "", "must be set together"},
 		{"aws_secret_access_key hunter2", "", "not a valid AWS configuration file"},
 		{"role_arn = arn:aws:iam::1:role/backup", "", "role_arn is not supported"},
+		{"aws_access_key_id = user\naws_secret_access_key = hunter2\nrole_arn = arn:aws:iam::1:role/backup", "", "role_arn is not supported"},
 		{"AWS_ACCESS_KEY_ID = \"quoted\"\rAWS_SECRET_ACCESS_KEY = hunter2", "", "Credential=quoted/"},
 	} {
 		store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {

@@ -270,6 +270,22 @@ func TestADamagedCABundleIsRejected(t *testing.T) {
 	}
 }
 
+// A profile that holt missed would leave the endpoint at its default, so that the backups went to Amazon.
+func TestAProfileIsFoundByAQuotedNameInTheHomeDirectory(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Setenv("AWS_CONFIG_FILE", "~/config")
+	t.Setenv("AWS_PROFILE", "our backups")
+	for _, header := range []string{`[profile "our backups"]`, `[profile 'our backups']`} {
+		if err := os.WriteFile(filepath.Join(home, "config"), []byte(header+"\nendpoint_url = http://localhost:1\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if profile, err := readProfile(); err != nil || profile["endpoint_url"] != "http://localhost:1" {
+			t.Errorf("%s: readProfile() = %v, %v; want the endpoint http://localhost:1", header, profile, err)
+		}
+	}
+}
+
 func TestACommentInAnAWSFileBeginsAfterABlank(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
 	t.Setenv("AWS_CONFIG_FILE", file)
