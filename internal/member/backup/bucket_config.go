@@ -21,7 +21,6 @@ import (
 	"gopkg.in/ini.v1"
 
 	"holt/internal/base/background"
-	"holt/internal/base/certs"
 	"holt/internal/base/filename"
 	"holt/internal/base/textfile"
 )
@@ -154,20 +153,18 @@ func readProfile() (map[string]string, error) {
 	return settings, nil
 }
 
-// readCABundle returns the CAs in a PEM file. A damaged certificate is an error.
+// readCABundle returns the CAs in a PEM file. Unlike package certs, it skips a certificate that it cannot parse, because the
+// file is often a system's bundle, and some of those have a root with a negative serial number.
 func readCABundle(name string) (*x509.CertPool, error) {
-	contents, err := textfile.Read(name, maxAWSFileBytes)
+	text, err := textfile.ReadText(name, maxAWSFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 	}
-	set, err := certs.Parse(nil, nil, contents)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s: %w", name, err)
-	case set.Roots == nil:
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM([]byte(text)) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s contains no certificate", name)
 	}
-	return set.Roots, nil
+	return pool, nil
 }
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
