@@ -131,8 +131,9 @@ func (m *member) fetchJoinMembership(name string) (*raftfsm.Join, error) {
 // peer credentials, so every member must be on a loopback address.
 func joinFrom(cl *wire.Cluster, secretless bool) (*raftfsm.Join, error) {
 	j := &raftfsm.Join{Cluster: cl.ClusterID}
-	if cl.ClusterID == "" {
-		return nil, fmt.Errorf("HOLT_JOIN: member %s does not report a cluster ID because its version is too old; upgrade the cluster before joining it", cl.Name)
+	isOld := cl.ClusterVersion != 0 && cl.ClusterVersion < command.OldestVersion // A member that has not caught up reports 0.
+	if isOld || cl.ClusterID == "" {
+		return nil, configError{fmt.Errorf("HOLT_JOIN: the cluster of member %s is below version %d; upgrade it before joining it", cl.Name, command.OldestVersion)}
 	}
 	for _, m := range cl.Members {
 		if secretless && !isLoopback(m.RaftAddr) {

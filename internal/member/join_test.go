@@ -7,7 +7,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// joinFrom copies the ID and the members of the cluster to join. It rejects a response without a cluster ID, and a
+// joinFrom copies the ID and the members of the cluster to join. It rejects a cluster of an old version, and a
 // cluster with a member on another host if there is no peer secret.
 func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
 	local := wire.Member{ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true}
@@ -27,6 +27,12 @@ func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
 	}
 	if _, err := joinFrom(&wire.Cluster{Name: "n1", Members: []wire.Member{local}}, false); err == nil || !strings.Contains(err.Error(), "HOLT_JOIN") {
 		t.Errorf("without a cluster ID, joinFrom() = %v, want an error that names HOLT_JOIN", err)
+	}
+	for version, refused := range map[int]bool{0: false, 12: true, 13: false} {
+		_, err := joinFrom(&wire.Cluster{ClusterID: "c1", ClusterVersion: version, Members: []wire.Member{local}}, false)
+		if (err != nil) != refused || refused && KindOf(err) != Misconfigured {
+			t.Errorf("at cluster version %d, joinFrom() = %v, want a configuration error: %t", version, err, refused)
+		}
 	}
 }
 
