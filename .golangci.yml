@@ -28,7 +28,7 @@ linters:
       checks: [all, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1001, -QF1008]
     depguard:
       rules:
-        # Each rule covers a directory and everything below it, so a new package needs no new rule.
+        # Most rules cover a directory and everything below it, so a new package needs no new rule.
         base: # knows nothing about znodes, Raft or clients
           list-mode: strict
           files: ["**/internal/base/**", "!$test"]
@@ -84,7 +84,7 @@ linters:
             - {pkg: net/http, desc: "HTTP belongs in httpapi"}
         httpapi:
           list-mode: strict
-          files: ["**/httpapi/*.go", "**/httpapi/{apitest,codec,metrics,treeline,internal/locks}/**", "!$test"]
+          files: ["**/httpapi/**", "!**/httpapi/{client,clients,wire,internal/lockqueue}/**", "!$test"]
           allow: [$gostd, holt/httpapi$, holt/httpapi/codec, holt/httpapi/internal, holt/httpapi/treeline, holt/httpapi/wire, holt/internal/base,
             holt/internal/document$, holt/internal/service, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode,
             github.com/cespare/xxhash/v2, github.com/go-chi/chi/v5, github.com/prometheus/, github.com/tidwall/btree]
@@ -95,7 +95,7 @@ linters:
             holt/internal/base/certs, holt/raftfsm/acl, github.com/r3labs/sse/v2, github.com/tidwall/btree]
         zookeeper-server:
           list-mode: strict
-          files: ["**/internal/zookeeper/{server,jute,fourletter}/**", "!$test"]
+          files: ["**/internal/zookeeper/**", "!**/zookeeper/migrate/**", "!$test"]
           allow: [$gostd, holt/internal/base, holt/internal/service, holt/internal/zookeeper/fourletter, holt/internal/zookeeper/jute,
             holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode]
         zookeeper-migrate:
@@ -112,17 +112,32 @@ linters:
           files: ["**/internal/member/**", "!$test"]
           allow: [$gostd, holt/httpapi, holt/internal, holt/raftfsm, holt/sessions, holt/web, filippo.io/age, github.com/kelseyhightower/envconfig,
             github.com/minio/minio-go/v7, github.com/moby/sys/mountinfo, github.com/prometheus/, gopkg.in/ini.v1]
+        shared-with-subcommands: # client subcommands import these packages, so they must not lead to a server
+          list-mode: strict
+          files: ["**/internal/member/{backup,statefulset}/**", "**/httpapi/{codec,treeline}/**", "!$test"]
+          allow: [$gostd, holt/httpapi/codec, holt/httpapi/wire, holt/internal/base, holt/internal/service, holt/raftfsm/acl, holt/raftfsm/watch,
+            holt/raftfsm/znode, filippo.io/age, github.com/minio/minio-go/v7, github.com/moby/sys/mountinfo, gopkg.in/ini.v1]
+        wiring: # holds for every other package, including one in a new directory
+          list-mode: lax
+          files: [$all, "!**/{raftfsm,tests}/**", "!**/internal/member/**", "!**/membercmd/**", "!**/cmd/holt/*.go", "!$test"]
+          deny:
+            - {pkg: holt/internal/member$, desc: "only membercmd runs a member"}
+            - {pkg: holt/internal/member/diagnosis, desc: "only a member diagnoses itself"}
+            - {pkg: holt/internal/zookeeper/server, desc: "only a member serves ZooKeeper's protocol; move shared code to a package below both"}
+            - {pkg: holt/raftfsm$, desc: "declare an interface, and let package member connect it"}
+            - {pkg: holt/raftfsm/guard, desc: "only a member opens a data directory"}
+            - {pkg: holt/raftfsm/journal, desc: "only a member opens a data directory"}
+            - {pkg: holt/raftfsm/peer, desc: "only members use the peer port"}
+            - {pkg: holt/raftfsm/raftfsmtest, desc: "only tests simulate a cluster"}
+            - {pkg: holt/sessions, desc: "declare an interface, and let package member connect it"}
         cmd: # client subcommands reach a member only through the HTTP API
           list-mode: lax
           files: ["**/cmd/holt/internal/**", "!**/membercmd/**", "!$test"]
           deny:
             - {pkg: holt/httpapi$, desc: "only a member serves HTTP; move shared code to a package below both, such as codec"}
-            - {pkg: holt/internal/zookeeper/server, desc: "only a member serves ZooKeeper's protocol; move shared code to a package below both"}
-            - {pkg: holt/internal/member$, desc: "only membercmd runs a member"}
-            - {pkg: holt/raftfsm$, desc: "only membercmd opens a data directory"}
-            - {pkg: holt/raftfsm/guard, desc: "only membercmd opens a data directory"}
-            - {pkg: holt/raftfsm/peer, desc: "only members use the peer port"}
-            - {pkg: holt/sessions, desc: "only a member keeps leases"}
+            - {pkg: holt/httpapi/apitest, desc: "it links the HTTP server"}
+            - {pkg: holt/httpapi/metrics, desc: "it links the HTTP server"}
+            - {pkg: holt/raftfsm/reaper, desc: "only a member deletes expired znodes"}
         cmd-groups: # only package main imports a group of subcommands
           list-mode: lax
           files: ["**/cmd/holt/internal/**", "!$test"]
