@@ -171,6 +171,8 @@ func sameTree(t *testing.T, a, b string) bool {
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatalf("decoding the two snapshots to compare failed: %v, want both to be valid", err)
 	}
+	// The leader clears this setting within seconds of the first write, without using a zxid.
+	first.Settings.AwaitData = second.Settings.AwaitData
 	return first.Zxid == second.Zxid && first.Digest() == second.Digest()
 }
 
