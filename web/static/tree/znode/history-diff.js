@@ -13,7 +13,8 @@ import { quiet } from "../../widgets/listing.js"
 /** Returns the last change of a znode up to a zxid, with its data, type and ACL, or undefined if none is retained.
  * @param {App} app @param {string} path @param {number} zxid @returns {Promise<HistoryChange | undefined>} */
 export async function versionAt(app, path, zxid, include = "data,acl") {
-  return (await app.api.get("/v1/history", path, { query: { before: zxid + 1, limit: 1, include: `${include},type` } })).changes[0]
+  const query = { before: zxid + 1, limit: 1, include: `${include},type` }
+  return (await app.api.get("/v1/history", path, { query })).changes[0]
 }
 
 /** Reads the data of a version of which only the size is known. @param {App} app @param {HistoryChange} brief */
