@@ -255,8 +255,12 @@ func (r *rotation) start(cas ...string) {
 		r.zooKeeper = append(r.zooKeeper, zooKeeper.address)
 		urls = append(urls, "https://"+web.address)
 	}
-	r.Start()
+	r.SkipInit().Start() // The harness has no client certificate.
 	r.observer = connectWithFiles(r.t, r.clientDir, r.URLs(0)...)
+	harness.EventuallyObserved(r.t, harness.SettleTime, "the cluster is initialized", func() (any, bool) {
+		_, err := r.observer.Init(r.t.Context())
+		return err, err == nil
+	})
 	for _, language := range []string{"command", "go", "python", "typescript"} {
 		put(r.t, r.observer, "/"+language, "")
 		h := startHolder(r.t, language, r.clientDir, urls...)
