@@ -492,7 +492,8 @@ func (w *protectedWorld) edit(e *documentEdit) {
 	case w.get(other) == nil:
 		delete(e.next, key)
 		e.next[other], e.removes = e.base[key], true
-		if w.chance(40) { // Without pruning, the former key stays.
+		// Without pruning, the former key stays. A write can find it only in a mapping that its caller may list.
+		if w.chance(40) && w.may("/t/d", acl.Read) && w.may(path.Dir(key), acl.Read) {
 			e.removes = false
 			delete(e.base, key)
 		}
