@@ -38,7 +38,9 @@ func fastAPIProgram(t *testing.T, name string) string {
 }
 
 func TestTheAsyncioSuitePasses(t *testing.T) {
-	t.Parallel()
+	if !harness.Long() { // The long suite keeps a session of 2 s in a busy process, which other tests would starve.
+		t.Parallel()
+	}
 	runSuite(t, bin, "env", harness.Size("TEST_LONG=", "TEST_LONG=1"), python(), "-X", "dev", "test_async.py")
 	runSuite(t, bin, fastAPIProgram(t, "python"), "-X", "dev", "test_async.py", "Losses")
 }
