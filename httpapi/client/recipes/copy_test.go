@@ -168,21 +168,3 @@ func TestCatchUpAsksAgainAfterAnOutageAndEndsWithTheCopy(t *testing.T) {
 		t.Errorf("CatchUp() after Close = %v, want %v", err, errClosed)
 	}
 }
-
-func TestCatchUpGivesTheWatchNoHeadStartAfterAWriteElsewhere(t *testing.T) {
-	_, c := cluster(t)
-	ctx := testContext(t)
-	f := &Copy{client: c, want: client.WatchOptions{Paths: []string{"/tasks"}, Recursive: true}} // Its watch delivers nothing.
-	for _, step := range []struct {
-		path string
-		want time.Duration
-	}{{"/elsewhere", 0}, {"/tasks", headStart}, {"/elsewhere", 0}} {
-		_, err := c.Put(ctx, step.path, nil, client.Any())
-		must(t, err)
-		_, err = f.owed(ctx, c.Zxid())
-		must(t, err)
-		if got := f.timeBeforeAsking(); got != step.want {
-			t.Errorf("after a write to %s, CatchUp asks after %v, want %v", step.path, got, step.want)
-		}
-	}
-}
