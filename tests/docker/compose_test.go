@@ -184,7 +184,7 @@ func quorumIsLostAndRegained(t *testing.T, c *harness.Cluster) {
 	id := container(t, "holt-1")
 	awaitHealth(t, id, "unhealthy")
 	must(t, "exec", id, "/holt", "health", "--live")
-	if status, _, body := c.Members[0].Get("/v1/znodes/two"); status != http.StatusOK || body != "of three" {
+	if status, _, body := c.Members[0].Get("/v1/znodes/two?consistency=local"); status != http.StatusOK || body != "of three" {
 		t.Errorf("a local read on the last member returned %d %q, want 200 with the written data", status, body)
 	}
 	compose(t, "up", "--detach")

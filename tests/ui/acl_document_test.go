@@ -35,6 +35,7 @@ func TestTheEditorsKeepValuesProtected(t *testing.T) {
 	chooseFile(p, "dialog", "team.yaml", "token: hunter3")
 	d.See("Add /team/token")
 	d.Click("button", "Import")
+	p.Gone("dialog", "Import") // Its preview shows the same text.
 	p.See("token hunter3")
 	v.expect(http.StatusForbidden, "/team/token")
 

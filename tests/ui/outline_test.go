@@ -163,13 +163,13 @@ func TestAClusterWithABannerAsksBeforeSavingAValue(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/flag", Options{})
 	typeValue(p, "/flag", "on")
 	p.Press("Enter")
-	p.Within("dialog", "Save this change?").See("Production", "/flag changes from off to on.")
+	p.Within("dialog", "Save this change?").See("Production", `/flag changes from "off" to "on".`)
 	p.Press("Escape")
 	p.Focused("textbox", "Value of /flag")
 	wantData(t, m, "/flag", "off")
 	p.Press("Enter", "Enter")
 	p.See("Version 1")
-	p.Focused("button", "Value of /flag: on")
+	p.Focused("button", `Value of /flag: "on"`)
 	wantData(t, m, "/flag", "on")
 }
 
