@@ -156,7 +156,8 @@ func FuzzJAAS(f *testing.F) {
 	for _, text := range equivalentJAAS {
 		f.Add([]byte(text))
 	}
-	located := regexp.MustCompile(`^line [1-9]\d*: |^the file is not text`)
+	f.Add([]byte("\xff\xfeS\x00e"))
+	located := regexp.MustCompile(`^line [1-9]\d*: |^the file is not text|^the UTF-16 text ends`)
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if _, err := parseJAAS(file); err != nil && !located.MatchString(err.Error()) {
 			t.Errorf("the error %q names no line", err)
