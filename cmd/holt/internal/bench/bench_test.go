@@ -18,9 +18,13 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/command"
+	"holt/tests/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.ClearSettings()
+	goleak.VerifyTestMain(m)
+}
 
 // quickConfig configures a short run against s, with the bare reference server in this process.
 func quickConfig(t *testing.T, s *clienttest.Server) Config {

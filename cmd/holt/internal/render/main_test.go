@@ -1,0 +1,12 @@
+package render
+
+import (
+	"testing"
+
+	"holt/tests/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.ClearSettings()
+	m.Run()
+}

@@ -1,0 +1,12 @@
+package runcmd
+
+import (
+	"testing"
+
+	"holt/tests/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.ClearSettings()
+	m.Run()
+}
