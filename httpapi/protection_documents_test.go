@@ -158,6 +158,7 @@ func TestAMergeDoesNotCopyAnOmittedValueToFurtherReaders(t *testing.T) {
 		{"an equal number and boolean", "ann", `{"port":5432,"debug":true,"db":{"region":"eu"}}`, `{"db":{"region":"eu"}}`, 200},
 		{"a value that an open key has too", "ann", `{"zone":"eu","db":{"port":5432}}`, `{"db":{"port":5432}}`, 200},
 		{"a guess by a caller who may not read the key", "bob", `{"guess":"hush"}`, `{}`, 200},
+		{"a guess of the whole mapping", "bob", `{"guess":{"password":"hush","port":5432,"region":"eu","ssl":true}}`, `{}`, 200},
 	} {
 		for _, request := range []string{
 			putApp + basic(c.user) + "\n\n" + c.source,

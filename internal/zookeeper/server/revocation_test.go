@@ -131,7 +131,7 @@ func (c *testCluster) checkRevocation(login revokedLogin, fault func(follower in
 			if target == "/v1/znodes/secret" && method == http.MethodGet {
 				r.Header.Set("Holt-Zxid", fmt.Sprint(uint64(replaced)))
 			}
-			web.handler.ServeHTTP(w, r)
+			serveUntilAborted(web.handler, w, r)
 			if text := w.Body.String(); strings.Contains(text, "replaced") || w.Code == http.StatusBadRequest || w.Code == http.StatusGatewayTimeout {
 				t.Errorf("%s = %d %s, want a refusal", request, w.Code, text)
 			}
@@ -148,6 +148,16 @@ func (c *testCluster) checkRevocation(login revokedLogin, fault func(follower in
 	state := c.latest(c.Leader())
 	want(t, "the secret", state.Tree.Get(secret).Data(), "replaced")
 	want(t, "the number of policies", state.Policies.Len(), 0)
+}
+
+// serveUntilAborted calls h, and returns normally if h aborts its response, as a server does.
+func serveUntilAborted(h http.Handler, w http.ResponseWriter, r *http.Request) {
+	defer func() {
+		if p := recover(); p != nil && p != any(http.ErrAbortHandler) {
+			panic(p)
+		}
+	}()
+	h.ServeHTTP(w, r)
 }
 
 // countedReader counts the reads that ask the leader.

@@ -216,6 +216,24 @@ func TestWaitNoticesAKeyThatBecomesUnreadable(t *testing.T) {
 	}
 }
 
+// An ordinary watch reports nothing about a znode that is unreadable from its creation.
+func TestWaitNoticesANewKeyThatIsUnreadable(t *testing.T) {
+	s, c := newServer(t, "/app=", "/app/key=1")
+	tmpl := mustParse(t, `{{ls "/app"}}`)
+	textOf(t, c, tmpl)
+	if _, err := connect(t, s, "bob").CreateAs(t.Context(), "/app/secret", nil, client.Making{ACL: "auth::cdrwa"}); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := tmpl.Wait(ctx, c, WaitOptions{}); err != nil {
+		t.Fatalf("Wait returned %v after the creation, want nil", err)
+	}
+	if _, err := tmpl.Render(t.Context(), c, client.Local); !errors.Is(err, client.NoAuth) {
+		t.Errorf("Render returned %v, want no_auth", err)
+	}
+}
+
 // Below a listed znode that has a secret, a watch hides the changes of a znode that has become unreadable. Wait still notices its
 // deletion, and ignores the children that the template does not use.
 func TestWaitNoticesTheDeletionOfAnUnreadableZnode(t *testing.T) {
