@@ -87,19 +87,31 @@ func (m mutation) verify(root, scratch string) error {
 	if err != nil {
 		return err
 	}
-	if out, err := m.runTest(root); err != nil || !strings.Contains(out, "--- PASS: "+m.test+" ") {
-		return fmt.Errorf("%w:\n%s", errControl, out)
+	if err := m.checkControl(m.runTest(root)); err != nil {
+		return err
 	}
 	var env []string
 	if m.file != "" {
 		err = writeWithin(root, m.file, mutated)
 	} else {
-		env, err = writeOverlay(scratch, path, mutated)
+		env, err = writeOverlay(scratch, map[string]string{path: mutated})
 	}
 	if err != nil {
 		return err
 	}
-	out, err := m.runTest(root, env...)
+	return m.checkCaught(m.runTest(root, env...))
+}
+
+// checkControl returns nil if the result of a run without the mutation shows that the test passed.
+func (m mutation) checkControl(out string, err error) error {
+	if err != nil || !strings.Contains(out, "--- PASS: "+m.test+" ") {
+		return fmt.Errorf("%w:\n%s", errControl, out)
+	}
+	return nil
+}
+
+// checkCaught returns nil if the result of a run with the mutation shows that the test failed.
+func (m mutation) checkCaught(out string, err error) error {
 	switch {
 	case err == nil:
 		return errSurvived
@@ -111,11 +123,18 @@ func (m mutation) verify(root, scratch string) error {
 	return fmt.Errorf("the test crashed or hung instead of failing:\n%s", out)
 }
 
-// writeOverlay returns the environment in which Go compiles mutated instead of the file at path.
-func writeOverlay(scratch, path, mutated string) ([]string, error) {
-	source, overlay := filepath.Join(scratch, "mutated.go"), filepath.Join(scratch, "overlay.json")
-	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{path: source}})
-	err = errors.Join(err, os.WriteFile(source, []byte(mutated), 0o600), os.WriteFile(overlay, replacements, 0o600))
+// writeOverlay returns the environment in which Go compiles the texts in files instead of the files at their paths.
+func writeOverlay(scratch string, files map[string]string) ([]string, error) {
+	sources := map[string]string{}
+	for path, text := range files {
+		sources[path] = filepath.Join(scratch, fmt.Sprintf("%d-%s", len(sources), filepath.Base(path)))
+		if err := os.WriteFile(sources[path], []byte(text), 0o600); err != nil {
+			return nil, err
+		}
+	}
+	overlay := filepath.Join(scratch, "overlay.json")
+	replacements, err := json.Marshal(map[string]any{"Replace": sources})
+	err = errors.Join(err, os.WriteFile(overlay, replacements, 0o600))
 	// In GOFLAGS, the overlay also reaches the binary that a black-box test builds.
 	return []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " '-overlay=" + overlay + "'"}, err
 }
@@ -145,10 +164,20 @@ func copyWorkingTree(root, dir string) error {
 	return nil
 }
 
-// runTest runs the test as .ci/run does, so a long test cannot catch a mutation.
+// testDir returns the directory of the test, from the root of the repository.
+func (m mutation) testDir() string {
+	return cmp.Or(m.testPkg, m.pkg)
+}
+
+// testEnvironment selects the same tests as .ci/run does, so a long test cannot catch a mutation.
+func testEnvironment(env ...string) []string {
+	return slices.Concat(os.Environ(), []string{"HOLT_TEST_LONG=", "HOLT_TEST_INTEGRATION=1"}, env)
+}
+
+// runTest compiles and runs the test.
 func (m mutation) runTest(root string, env ...string) (string, error) {
-	cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-v", "-run=^"+m.test+"$", "./"+cmp.Or(m.testPkg, m.pkg))
-	cmd.Dir, cmd.Env = root, slices.Concat(os.Environ(), []string{"HOLT_TEST_LONG=", "HOLT_TEST_INTEGRATION=1"}, env)
+	cmd := exec.Command("go", "test", "-vet=off", "-count=1", "-v", "-run=^"+m.test+"$", "./"+m.testDir())
+	cmd.Dir, cmd.Env = root, testEnvironment(env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -168,7 +197,7 @@ func TestEveryMutationApplies(t *testing.T) {
 func TestEveryMutationNamesAnExistingTest(t *testing.T) {
 	sources := map[string]string{} // the text of the test files, by package
 	for _, m := range slices.Concat(slices.Collect(maps.Values(faults))...) {
-		pkg := cmp.Or(m.testPkg, m.pkg)
+		pkg := m.testDir()
 		if sources[pkg] == "" {
 			files, _ := filepath.Glob(filepath.Join(repository, pkg, "*_test.go")) // The pattern is valid.
 			for _, file := range files {
@@ -244,13 +273,24 @@ func TestOnlyAFailingTestCountsAsCatchingAMutation(t *testing.T) {
 // with it.
 func TestEveryMutationIsCaught(t *testing.T) {
 	tier.Long(t)
+	var all []mutation
 	for _, section := range slices.Sorted(maps.Keys(faults)) {
-		for _, m := range faults[section] {
-			t.Run(m.name, func(t *testing.T) {
-				if err := m.verify(repository, t.TempDir()); err != nil {
-					t.Errorf("checking that %s catches the mutation: %v", m.test, err)
-				}
-			})
-		}
+		all = append(all, faults[section]...)
+	}
+	together, err := combine(repository, t.TempDir(), all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range all {
+		t.Run(m.name, func(t *testing.T) {
+			t.Parallel()
+			err := together.verify(m)
+			if errors.Is(err, errNotCombined) || errors.Is(err, errSurvived) {
+				err = m.verify(repository, t.TempDir())
+			}
+			if err != nil {
+				t.Errorf("checking that %s catches the mutation: %v", m.test, err)
+			}
+		})
 	}
 }
