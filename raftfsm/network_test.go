@@ -9,6 +9,7 @@ import (
 
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // zoneRoundTrip is the distance between the members in the tests that count round trips.
@@ -69,6 +70,7 @@ func countRoundTrips(t *testing.T, c *raftfsmtest.Cluster, member int) (counts r
 // table's value for each cluster layout. It is measured at the leader and at another member, for single requests and
 // for many overlapping ("busy") ones. Time is virtual, so the counts depend on the protocol alone.
 func TestReadsAndWritesTakeFewRoundTrips(t *testing.T) {
+	tier.Slow(t)
 	atLeader := roundTrips{read: 1, busyRead: 1, readBesideWrites: 1, write: 1, busyWrite: 1.7}
 	atVoterOfThree := roundTrips{read: 1, busyRead: 1, readBesideWrites: 1, write: 2, busyWrite: 2.7}
 	elsewhere := roundTrips{read: 2, busyRead: 2, readBesideWrites: 2, write: 2, busyWrite: 2.7}

@@ -71,6 +71,7 @@ func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
 // A member that missed 4,000 entries (about 700 KB) catches up within 25 round trips on a distant link, and within 40
 // seconds at 20 KB/s. It can then form a quorum with the leader.
 func TestAMemberCatchesUpInTimeOverADistantOrSlowLink(t *testing.T) {
+	tier.Slow(t)
 	const entries = 4000 // about 700 KB
 	for _, tt := range []struct {
 		name    string
@@ -106,6 +107,7 @@ func TestAMemberCatchesUpInTimeOverADistantOrSlowLink(t *testing.T) {
 // arrive in time, so the later ones must be smaller. The member serves a linearizable read within 45 seconds, and can
 // then form a quorum with the leader.
 func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, lagging := c.Leader(), c.Followers()[0]
 		c.Crash(lagging)
@@ -144,6 +146,7 @@ func TestAMemberOnAnotherContinentIsPromotedUnderWrites(t *testing.T) {
 // At 400 writes a second, a new member with a round trip of 80 ms becomes a voter within seven seconds. A transfer of
 // leadership to that member then succeeds, and no write fails.
 func TestADistantMemberIsPromotedAndAcceptsANamedTransferUnderWrites(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, distant := c.Leader(), c.AddHost()
 		c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Distant: distant, DistantRoundTrip: 80 * time.Millisecond})

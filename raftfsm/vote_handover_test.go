@@ -158,6 +158,7 @@ func distantVoterScenario(t *testing.T, roundTrip time.Duration, test func(t *te
 // Two voters are close together and the third is far away. While the members are stopped gracefully and restarted in
 // turn, the distant voter is never the leader after a restart.
 func TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter(t *testing.T) {
+	tier.Slow(t)
 	for _, roundTrip := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond, distantRoundTrip} {
 		for writers := range 2 {
 			t.Run(fmt.Sprintf("%v away, %d writers", roundTrip, writers), func(t *testing.T) {
