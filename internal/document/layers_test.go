@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +81,8 @@ func TestAnOverlayReplacesSectionsAndKeepsTypes(t *testing.T) {
 		{"a: {b: 1}", false, []string{"a: {b: 1}", "a: null"}, "an overlay replaces the mapping /app/a, but its stored keys would stay"},
 		{"a: []", false, []string{"a: []", "a: {b: 1}"}, `{"a":{"b":1}}`},
 		{"a: {}", false, []string{"a: {}", "a: [1]"}, `{"a":[1]}`},
+		{"a: []", false, []string{"a: ''", "a: {b: 1}"}, `{"a":{"b":1}}`},
+		{"a: '6'", false, []string{"a: 5", "a: '6'"}, `{"a":"6"}`},
 		{"{}", false, []string{"{a: true, b: true, c: 5}", `{a: "false", b: off, c: "6"}`}, `{"a":false,"b":false,"c":6}`},
 		{"{}", false, []string{"{a: true, b: 1.9, c: '1'}", `{a: !!str off, b: "1.10", c: 2}`}, `{"a":"off","b":"1.10","c":2}`},
 	} {
@@ -150,6 +151,20 @@ func mergeNaively(under, over map[string]any, values Values) (map[string]any, bo
 	return merged, true
 }
 
+// withoutLayerRules removes the steps in which layers differ from one file. A mapping that replaces an earlier layer's empty value
+// also replaces a stored []. A string that replaces an earlier layer's number leaves an equal stored string alone.
+func withoutLayerRules(merged *Tree, steps []Step) []Step {
+	return slices.DeleteFunc(steps, func(s Step) bool {
+		if s.Action != Change || !merged.Contains(s.Path) {
+			return false
+		}
+		z := merged.find(s.Path)
+		fillsList := z.changesKind && s.Old == emptyList && s.New == ""
+		keepsString := z.meant == znode.StringType && z.imposed == znode.NumberType && s.Old == s.New
+		return fillsList || keepsString
+	})
+}
+
 // For random stacks of layers, options and stored documents, the plan is that of one merged file.
 func TestLayersGiveThePlanOfAMergedFile(t *testing.T) {
 	encode := func(layer map[string]any) string {
@@ -202,7 +217,8 @@ func TestLayersGiveThePlanOfAMergedFile(t *testing.T) {
 				continue
 			}
 			want, wantErr := plan(m, file, prune)
-			if !reflect.DeepEqual(got, want) || !errors.Is(gotErr, wantErr) {
+			got, want = withoutLayerRules(merged, got), withoutLayerRules(merged, want)
+			if !slices.Equal(got, want) || !errors.Is(gotErr, wantErr) {
 				t.Fatalf("seed %d: over %s with %+v and prune %t, the layers %q plan\n%v, %v\nwant\n%v, %v",
 					seed, readJSON(m), options, prune, sources, got, gotErr, want, wantErr)
 			}
