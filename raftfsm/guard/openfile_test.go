@@ -103,6 +103,15 @@ func TestAnAppendWithoutItsFilesFailsWhenTheStoreIsClosed(t *testing.T) {
 	}
 }
 
+// The store may be closed after a write and before the check of its files.
+func TestAClosedStoreDoesNotConfirmMissingFiles(t *testing.T) {
+	store, _, dir := openGuardedStore(t)
+	noError(t, errors.Join(os.RemoveAll(dir), store.Close()))
+	if err := store.awaitFiles(); !isClosed(err) {
+		t.Errorf("awaitFiles() = %v, want the error of a closed store", err)
+	}
+}
+
 func TestAppendsContinueWhileTheNextStartWouldFindThem(t *testing.T) {
 	for name, change := range map[string]func(store *Store, dir string) error{
 		"a symbolic link": func(_ *Store, dir string) error {
