@@ -193,6 +193,20 @@ func TestGuardedPutAtALaggingMember(t *testing.T) {
 	s.do("PUT /v1/znodes/e?mode=ephemeral&"+forAnn+login).fails(409, wire.NodeExists)
 }
 
+// A lagging member knows neither the znode nor its parent, in which the caller may not create.
+func TestGuardedPutAtALaggingMemberNeedsNoCreatePermission(t *testing.T) {
+	for _, options := range []string{"acl=auth::rw", "acl=auth::rw&ttl=1m"} {
+		s := start(t)
+		s.do("PUT /v1/znodes/other?" + forAnn + basic("ann")).is(201)
+		s.lag()
+		s.do("PUT /v1/znodes/dir/a?parents=true&" + options + basic("ann")).is(201)
+		request := "PUT /v1/znodes/dir/a?" + options + basic("ann") + "\nIdempotency-Key: k\n\nnew"
+		first := s.do(request).inCase("%s", options).is(200)
+		s.do(request).inCase("%s, repeated", options).is(200).has("ETag", first.header.Get("ETag"))
+		s.do("PUT /v1/znodes/dir/b?"+options+basic("ann")).fails(403, wire.NoAuth)
+	}
+}
+
 // Another client creates or replaces the znode between the member's judgement and its proposal.
 func TestGuardedPutLosesNoRace(t *testing.T) {
 	a := znode.MustPath("/a")

@@ -131,6 +131,12 @@ func lostPutRace(request []znode.Op, res *znode.Result) bool {
 	return isGuardedPut(put) && !put.Mode.Ephemeral() && !lacksParent
 }
 
+// isDeniedCreate reports whether the create that stands for a put was denied. Apply denies it even if the znode exists, in which
+// case the put needs no such permission.
+func isDeniedCreate(request, proposed []znode.Op, res *znode.Result) bool {
+	return res.Code == znode.NoAuth && request[res.Failed].Kind == znode.Put && proposed[res.Failed].Kind == znode.Create
+}
+
 // writePuts is like Write, for a transaction with a guarded put. It judges by this member's state if the ops would detect that
 // it is stale, and otherwise by a linearizable one.
 //
@@ -143,19 +149,28 @@ func (s *Service) writePuts(ctx context.Context, c *Caller, key string, request 
 	if err := s.AwaitSeen(ctx, c); err != nil {
 		return nil, err
 	}
-	for n := 0; ; n++ {
-		mayRepeat := n < putAttempts-1
-		g := guardedTxn{needsLatest: true}
-		if state, err := s.reader.State(); err == nil && n == 0 {
-			g = newView(state, c).guardPuts(request, mayRepeat)
-		}
-		if g.needsLatest {
-			state, err := s.linearizableAndRenew(ctx, nil)
-			if err != nil {
+	n := 0
+	if state, err := s.reader.State(); err == nil {
+		if g := newView(state, c).guardPuts(request, true); !g.needsLatest {
+			res, err := s.writeUnaudited(ctx, c, key, g.ops, request, nil)
+			switch {
+			case err != nil:
 				return nil, err
+			case lostPutRace(request, res):
+				n++
+			case isDeniedCreate(request, g.ops, res): // A denial is not stored, so the next attempt has the same key.
+			default:
+				return res, nil
 			}
-			g = newView(state, c).guardPuts(request, mayRepeat)
 		}
+	}
+	for ; ; n++ {
+		state, err := s.linearizableAndRenew(ctx, nil)
+		if err != nil {
+			return nil, err
+		}
+		mayRepeat := n < putAttempts-1
+		g := newView(state, c).guardPuts(request, mayRepeat)
 		res, err = s.writeUnaudited(ctx, c, chainedKey(key, n), g.ops, request, nil)
 		if err != nil || !mayRepeat || g.refuses && key == "" || !lostPutRace(request, res) {
 			return res, err
