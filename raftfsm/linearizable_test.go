@@ -29,6 +29,7 @@ const (
 	historyKeys    = 4
 	historyLength  = 12 * time.Second
 	historyFaults  = 14
+	historyMinOps  = 50  // fewer completed ops would prove little
 	historyPauses  = 600 // minimum number of pauses per client, so that the number of ops does not depend on the length
 	// historySnapshot is the SnapshotBytes setting. It causes dozens of snapshots, but they do not dominate the run time.
 	historySnapshot = 16 << 10
@@ -297,16 +298,29 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 func TestOperationsDuringRandomFaultsAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
+	histories, done := 0, 0
 	for _, seed := range tier.Seeds(t, historySeeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkHistoryWithFaults(t, seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			histories++
+			done += checkHistoryWithFaults(t, seed)
+		})
+	}
+	// The faults of a single seed may leave no quorum from the start to the end.
+	if done < histories*historyMinOps {
+		t.Errorf("only %d ops completed in %d histories, want at least %d on average", done, histories, historyMinOps)
 	}
 }
 
 // The reads and writes that concurrent clients record during random faults (a "history" to the Porcupine checker) are
 // linearizable. This test runs one seed, so that the quick tests also cover the guarantee.
-func TestOneHistoryWithFaultsIsLinearizable(t *testing.T) { checkHistoryWithFaults(t, historySeeds+1) }
+func TestOneHistoryWithFaultsIsLinearizable(t *testing.T) {
+	if done := checkHistoryWithFaults(t, historySeeds+1); done < historyMinOps {
+		t.Errorf("only %d ops completed, want at least %d", done, historyMinOps)
+	}
+}
 
-func checkHistoryWithFaults(t *testing.T, seed uint64) {
+// checkHistoryWithFaults records and checks one history, and returns the number of ops with a known outcome.
+func checkHistoryWithFaults(t *testing.T, seed uint64) int {
 	ops := run(t, seed, byReadIndex)
 	done, unknown := 0, 0
 	for _, op := range ops {
@@ -317,12 +331,10 @@ func checkHistoryWithFaults(t *testing.T, seed uint64) {
 		}
 	}
 	t.Logf("%d ops done, %d of unknown outcome", done, unknown)
-	if done < 50 {
-		t.Errorf("only %d ops completed, want at least 50", done)
-	}
 	if got := porcupine.CheckOperationsTimeout(model(), ops, checkTimeout); got != porcupine.Ok {
 		t.Errorf("the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
 	}
+	return done
 }
 
 // explain describes, for each znode, the ops around the first one that cannot be linearized.
