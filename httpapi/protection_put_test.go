@@ -257,15 +257,21 @@ func TestARefusedPutStaysRefusedUnderItsKey(t *testing.T) {
 	s.do("GET /v1/znodes/a" + basic("ann")).wantBody("old")
 }
 
+// The first line fails only if it shares a batch with the second. That depends on the scheduler, so the test tries until it does.
 func TestAPipelineKeepsItsOrderIfOnlySomeLinesLoseARace(t *testing.T) {
+	const attempts = 30
 	onlyAnn, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
-	withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
-		rival := []znode.Op{{Kind: znode.Create, Path: znode.MustPath("/a"), ACL: onlyAnn}}
-		s.beforeNextWrite(func() { s.Propose(t.Context(), &znode.Txn{Ops: rival}) })
-		_, results := s.run(putForAnn+"\n"+`{"op":"put","path":"/a","data":"later"}`, strings.TrimPrefix(basic("ann"), "\n"))
-		if got := results[0]; got.Code != wire.NodeExists || !strings.Contains(got.Detail, "repeat the line") {
-			t.Errorf("the first line returned %+v, want node_exists and the advice to repeat it", got)
-		}
-		s.do("GET /v1/znodes/a" + basic("ann")).wantBody("later")
-	})
+	first := wire.PipelineResult{Code: "ok"}
+	for i := 0; i < attempts && first.Code == "ok"; i++ {
+		withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+			rival := []znode.Op{{Kind: znode.Create, Path: znode.MustPath("/a"), ACL: onlyAnn}}
+			s.beforeNextWrite(func() { s.Propose(t.Context(), &znode.Txn{Ops: rival}) })
+			_, results := s.run(putForAnn+"\n"+`{"op":"put","path":"/a","data":"later"}`, strings.TrimPrefix(basic("ann"), "\n"))
+			first = results[0].PipelineResult
+			s.do("GET /v1/znodes/a" + basic("ann")).wantBody("later")
+		})
+	}
+	if first.Code != wire.NodeExists || !strings.Contains(first.Detail, "repeat the line") {
+		t.Errorf("the first line returned %+v, want node_exists and the advice to repeat it", first)
+	}
 }
