@@ -49,7 +49,7 @@ func TestAnUnusableBackupLocationIsAConfigurationError(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := &member{cfg: Config{BackupDir: location, BackupEvery: time.Hour, BackupKeep: 1}, metrics: metrics}
+		m := &member{cfg: Config{BackupDir: location, BackupEvery: time.Hour, BackupKeep: 1}, metrics: metrics, ctx: t.Context()}
 		err = m.openBackups()
 		if KindOf(err) != Misconfigured || !strings.Contains(err.Error(), "HOLT_BACKUP_DIR") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("with %s, openBackups() = %v of kind %d; want a configuration error (kind %d) that names HOLT_BACKUP_DIR and no secret",
