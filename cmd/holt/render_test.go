@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -54,7 +55,7 @@ func TestRenderReadsATemplateFromAFileOrStdinAndRejectsInvalidArguments(t *testi
 }
 
 // render replaces the output file and runs --reload only if the read succeeds, the contents differ and --check passes.
-// The file keeps its mode. A failed reload is reported, and leaves the new contents in place.
+// The file keeps its mode. A failed reload is reported, leaves the new contents in place, and is repeated until it succeeds.
 func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	s := serve(t)
 	renderDir(t, `{{get "/app/x"}}`)
@@ -67,8 +68,12 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 			t.Errorf("holt render %q: exit status %d, output %q, file %q, reloads %q; want %d, output with %q, file %q, reloads %q",
 				more, exit, out+err, fileText("out"), fileText("reloads"), status, message, contents, reloads)
 		}
-		if left, _ := filepath.Glob(".out*"); left != nil {
-			t.Errorf("holt render %q left the temporary files %q, want none", more, left)
+		var want []string
+		if strings.Contains(message, "--reload failed") {
+			want = []string{".out.reload-failed"}
+		}
+		if left, _ := filepath.Glob(".out*"); !slices.Equal(left, want) {
+			t.Errorf("holt render %q left the hidden files %q, want %q", more, left, want)
 		}
 	}
 	expect(0, `"changed":true`, "é", "é", "--json", "--mode", "640")
@@ -91,6 +96,9 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	}
 	s.Apply(znode.SetOp(x, "3"))
 	expect(cli.ExitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")
+	expect(cli.ExitFailed, "--reload failed in an earlier run", "3", "é2", "--consistency", "local", "--reload", "exit 9")
+	expect(0, "", "3", "é23", "--consistency", "local")
+	expect(0, "", "3", "é23", "--consistency", "local")
 }
 
 // SIGINT can end the reload before it has cancelled the subcommand's context, which here it never does. holt must still stop
