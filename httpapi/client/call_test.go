@@ -95,6 +95,9 @@ func callMethod(ctx context.Context, c *client.Client, name string) (err error) 
 		}
 		args = append(args, arg)
 	}
+	if name == "MoveItem" {
+		args[1] = reflect.ValueOf("/b/item-0")
+	}
 	results := method.Call(args)
 	if err, ok := results[len(results)-1].Interface().(error); ok {
 		return err

@@ -62,12 +62,14 @@ func TestAnItemStaysProtectedInEveryClientLibrary(t *testing.T) {
 	})
 }
 
-func TestADeadLetterKeepsItsVisibleEntriesInEveryClientLibrary(t *testing.T) {
+// The worker cannot read the password hash, but the member copies it.
+func TestADeadLetterKeepsItsHiddenEntriesInEveryClientLibrary(t *testing.T) {
 	t.Parallel()
 	failAnItemInEveryLibrary(t, "world:anyone:cdrw,digest:"+rootDigest+":cdrwa", func(t *testing.T, c *client.Client) {
 		got, err := c.ACL(t.Context(), "/failed/item-0000000000", client.Linearizable)
 		check(t, err)
-		if want := []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrw"}}; !slices.Equal(got.ACL, want) {
+		want := []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrw"}, {Scheme: "digest", ID: "root:x", Perms: "cdrwa"}}
+		if !slices.Equal(got.ACL, want) {
 			t.Errorf("the dead letter has the ACL %v, want %v", got.ACL, want)
 		}
 	})

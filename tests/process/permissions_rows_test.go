@@ -73,6 +73,8 @@ var routePermissions = []permissionRow{
 	{givenNothing, "c", "POST /v1/queues$P\n\njob", replacesRoot},
 	{givenQueue, "r", "GET /v1/queues$P?wait=1s", 0},
 	{givenQueue, "crd", "POST /v1/claims$P?ttl=1m" + then + "DELETE /v1/queues$ITEM?fencing_token=$TOKEN", 0},
+	{givenQueue, "crd", "POST /v1/claims$P?ttl=1m" + then + "DELETE /v1/queues$ITEM?fencing_token=$TOKEN&to=$P/failed\n\nreason", 0},
+	{givenQueue, "crd", "DELETE /v1/queues$ITEM?to=$P/next", 0},
 	{givenQueue, "crd", "POST /v1/claims$P" + inSession + withKey + then + "DELETE /v1/claims$ITEM?fencing_token=$TOKEN&delay=1h\n\nwhy", 0},
 	{givenQueue, "crdw", "POST /v1/claims$P?ttl=1m" + then + "PUT /v1/claims$ITEM?fencing_token=$TOKEN", 0},
 
@@ -153,6 +155,7 @@ var subcommandPermissions = []permissionRow{
 	{givenQueue, "crd", `holt queue take $P`, 0},
 	{givenQueue, "crdw", `holt queue work $P --wait 0s -- cat`, 0},
 	{givenQueue, "crdw", `holt queue take $P --dead-letter $Q --max-attempts 1 -- false`, replacesRoot | isRejected},
+	{givenQueue, "crd", `holt create $P/next; holt queue retry $ITEM $P/next`, 0},
 	{givenNothing, "cd", `holt barrier raise $P; holt barrier lift $P`, replacesRoot},
 	{givenDeleted, "r", `holt barrier wait $P`, 0},
 	{givenNothing, "crdw", `holt barrier together $P 1 -- echo together`, replacesRoot},
