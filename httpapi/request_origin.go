@@ -192,7 +192,7 @@ var (
 	corsReadHeaders    = "Cache-Control, Holt-Zxid, Holt-Lineage, If-None-Match, Last-Event-ID, Prefer, X-Request-Id, X-Requested-With"
 	corsHeaders        = corsReadHeaders + ", Authorization, Content-Type, Holt-Session, Idempotency-Key, If-Match"
 	corsExposedHeaders = []string{strings.Join(statHeaders[:], ", ") +
-		", Allow, Content-Disposition, Holt-History-Bytes, Holt-Lineage, Holt-Restored, Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After, WWW-Authenticate, X-Request-Id"}
+		", Allow, Content-Disposition, Date, Holt-History-Bytes, Holt-Lineage, Holt-Restored, Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After, WWW-Authenticate, X-Request-Id"}
 	corsMaxAge = []string{"600"} // seconds for which a browser may cache a preflight response
 	wildcard   = []string{"*"}
 )
