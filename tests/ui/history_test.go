@@ -425,3 +425,22 @@ func TestARevertDoesNotOfferDescendantsThatTheUserMayNotChange(t *testing.T) {
 	p.See("Its descendants could not be compared.", "permission")
 	p.Gone("button", "Include descendants")
 }
+
+// A busy child has lost versions. The list says so, unless that child is left out.
+func TestTheHistoryNamesItsGapsAndLeavesOutABusyChild(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, harness.Env{"HOLT_HISTORY_BYTES": "1MiB"}), t: t}
+	s.put("/app/release", "v1")
+	for i := range 30 {
+		s.put("/app/checkpoint", fmt.Sprint(i, strings.Repeat("x", 50_000)))
+	}
+	p := s.open("/app", Options{})
+	p.Click("tab", "History")
+	p.See("This list may be incomplete.", "of /app/checkpoint up to")
+	checkAppearance(p, "a history with a gap")
+	p.Choose("Period", "Last hour")
+	p.Fill("Leave out", "checkpoint")
+	p.Press("Enter")
+	p.See("Created /app/release")
+	p.NotSee("This list may be incomplete.", "Data changed")
+}

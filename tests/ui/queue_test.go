@@ -55,6 +55,37 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 	})
 }
 
+// A claim shows its time left, and a dead letter its reason. Retry refuses a queue that does not exist.
+func TestADeadLetterShowsItsReasonAndCanBeRetried(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.send("POST", "/v1/queues/app/jobs", "sweep")
+	var claim struct {
+		Token int64 `json:"fencing_token"`
+	}
+	if err := json.Unmarshal([]byte(s.send("POST", "/v1/claims/app/jobs?ttl=10m", "web-1")), &claim); err != nil {
+		t.Fatal(err)
+	}
+	p := s.open("/app/jobs", Options{})
+	p.See("Running attempt 1 by web-1, ", " left")
+	s.send("DELETE", fmt.Sprint("/v1/queues/app/jobs/item-0000000000?to=/app/failed&fencing_token=", claim.Token), "<b>no broom")
+
+	p = s.open("/app/failed", Options{})
+	p.See("Dead letter: <b>no broom. It was /app/jobs/item-0000000000; web-1 gave up at attempt 1.")
+	checkAppearance(p, "a dead letter")
+	p.Click("button", "Retry /app/failed/item-0000000000")
+	p.Value("Queue", "/app/jobs")
+	p.Fill("Queue", "/app/jbos")
+	p.Press("Enter")
+	p.See("The queue /app/jbos does not exist.")
+	p.Fill("Queue", "/app/jobs")
+	p.Press("Enter")
+	p.See("Moved /app/failed/item-0000000000 to /app/jobs.")
+	if got := s.send("GET", "/v1/znodes/app/jobs/item-0000000001", ""); got != "sweep" {
+		t.Errorf("the item has returned with the data %q, want sweep", got)
+	}
+}
+
 // While an application takes locks and processes jobs, the last row of the outline (the table of descendants) keeps its
 // position. The column of values is at least as wide as that of names.
 func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {

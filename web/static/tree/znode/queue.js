@@ -1,10 +1,11 @@
 // The depth of the queues in an outline, and the state of their items.
 
-import { isBelow, visible } from "../../connection/path.js"
+import { isBelow, visible, visiblePath } from "../../connection/path.js"
 import { readEach } from "../../connection/reads.js"
 import { link } from "../../shell/route.js"
 import { h } from "../../widgets/dom.js"
 import { count, duration, plural } from "../../widgets/format.js"
+import { pathText, writeButton } from "../../widgets/helpers.js"
 import { POLL_MS } from "../../widgets/listing.js"
 
 const MAX_QUEUES = 20 // of one outline; each takes a request
@@ -31,6 +32,18 @@ export function queueDepth(status, children) {
   return `Queue: ${rest} not examined. Among the first ${plural(counted, "item")}: ${numbers}.${oldest}`
 }
 
+/** Describes why a worker gave up on an item, and offers to run it again.
+ * @param {App} app @param {QueueItem} item */
+export function deadLetterNote(app, { path, state, dead_letter: record }) {
+  if (!record || state !== "ready") return null
+  const retry = () => import("../actions/retry.js").then((m) => m.retryDialog(app, path, record), app.shell.showError)
+  return [
+    " ", writeButton("Retry…", `Retry ${visiblePath(path)}`, retry),
+    " Dead letter: ", h("bdi", null, visible(record.reason)),
+    ". It was ", pathText(record.from), "; ", h("bdi", null, visible(record.worker || "a worker")), ` gave up at attempt ${count(record.attempts)}.`,
+  ]
+}
+
 /** @param {QueueItem} item */
 export function itemState({ state, attempt, worker, owner, reason, expires_in_ms: remaining }) {
   const hasEnded = state === "ready" || state === "delayed"
@@ -40,6 +53,7 @@ export function itemState({ state, attempt, worker, owner, reason, expires_in_ms
     attempt > 0 && ` ${hasEnded ? "after " : ""}attempt ${count(attempt)}`,
     !!worker && [" by ", h("bdi", null, visible(worker))],
     !!owner && [" in session ", h("a", { href: link("sessions", owner) }, owner)],
+    state === "running" && !!remaining && `, ${duration(remaining)} left`,
     !!reason && [": ", h("bdi", null, visible(reason))],
   ]
 }

@@ -32,16 +32,16 @@ const when = (ms) => ms ? moment(ms) : "When the cluster was created."
 const meaning = (mode) => (mode.startsWith("eph") ? "Deleted when its session ends." : mode === "container" ? "Deleted shortly after its last child."
   : mode.endsWith("ttl") ? "Deleted when not modified within its TTL." : "Kept until it is deleted.") + (mode.includes("seq") ? " The server appended a sequence number to its name." : "")
 
-/** @param {Znode} z */
-function expiry(z) {
+/** @param {Znode} z @param {number} clockLead see Api.clockLead */
+function expiry(z, clockLead) {
   if (!z.ttl_ms) return ""
-  const over = moment(z.stat.mtime + z.ttl_ms)
+  const over = moment(z.stat.mtime + z.ttl_ms - clockLead)
   return z.stat.num_children ? ["Kept while it has children. Otherwise it expires ", over, "."] : ["Expires ", over, ", unless it is modified."]
 }
 
 /** Returns the rows of the table.
- * @param {Znode} z @returns {[fields: string, label: string, value: any, words: any][]} */
-function lines(z) {
+ * @param {Znode} z @param {number} clockLead @returns {[fields: string, label: string, value: any, words: any][]} */
+function lines(z, clockLead) {
   const s = z.stat
   const owner = s.ephemeral_owner
   return [
@@ -54,14 +54,14 @@ function lines(z) {
     ["czxid, ctime", "Created", "zxid " + s.czxid, when(s.ctime)],
     ["mzxid, mtime", "Modified", "zxid " + s.mzxid, s.mzxid === s.czxid ? "Never." : when(s.mtime)],
     ["pzxid", "Children last changed", "zxid " + s.pzxid, s.pzxid === s.czxid ? "Never." : "A child was created or deleted."],
-    ["ephemeral_owner", "Session", owner ? h("a", { href: link("sessions", owner) }, owner) : "none", owner ? "Deleted when that session ends." : "It belongs to no session."],
-    ["ttl_ms", "TTL", z.ttl_ms ? duration(z.ttl_ms) : "none", expiry(z)],
+    ["ephemeral_owner", "Session", owner ? h("a", { href: link("sessions", owner) }, owner) : "none", owner ? "Deleted when that session ends. Its page shows the time left." : "It belongs to no session."],
+    ["ttl_ms", "TTL", z.ttl_ms ? duration(z.ttl_ms) : "none", expiry(z, clockLead)],
   ]
 }
 
-/** Creates the table. @param {Znode} z */
-export function statTable(z) {
-  const rows = lines(z).map(([fields, label, value, words]) =>
+/** Creates the table. @param {Znode} z @param {number} clockLead see Api.clockLead */
+export function statTable(z, clockLead) {
+  const rows = lines(z, clockLead).map(([fields, label, value, words]) =>
     h("tr", null, h("th", { scope: "row" }, label, " ", h("code", { class: "quiet" }, fields)), h("td", null, value), h("td", { class: "quiet" }, words)))
   return h("table", { class: "stat", "aria-label": "Stat" }, h("tbody", null, rows))
 }
