@@ -24,11 +24,22 @@ join_workers() {
 	request /txn -H "Holt-Session: $holt_session" -H 'Content-Type: application/json' -d "$ops"
 }
 
+# copy_acl is a jq filter for the response that has an ACL. master.sh explains it.
+# shellcheck disable=SC2016
+copy_acl='.may as $may | .acl as $all
+	| $all | map(select(.scheme != "digest" or (.id | endswith(":x") | not)))
+	| if . == $all or any(.scheme == "world" and ($may / "") - (.perms / "") == []) then .
+	  else . + [{scheme: "auth", id: "", perms: $may}] end'
+
 # record_result TASK STATUS fails if this worker counts as dead, because another may have the task.
+# The result gets the ACL of its task, unless that is hidden, in which case the task has not run.
 record_result() {
 	still_alive=$(holt_op check "$presence")
 	delete_task=$(holt_op delete "$inbox/$1")
 	write_result=$(holt_op put "$root/status/$1" "$2")
+	if [ -n "$acl" ]; then
+		write_result=$(printf '%s\n' "$write_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
+	fi
 	txn "$still_alive, $delete_task, $write_result" || holt_fail "the result of $1 is not confirmed"
 }
 
@@ -46,7 +57,9 @@ holt_keep_session >/dev/null 2>&1 &
 while true; do
 	holt_watch_children "$inbox"
 	for task in $(field '.children[]'); do
-		request "/znodes$(escape_path "$inbox/$task")" || [ "$error" = no_auth ] # A task keeps its ACL.
+		acl=''
+		request "/acl$(escape_path "$inbox/$task")" && acl=$body &&
+			request "/znodes$(escape_path "$inbox/$task")" || [ "$error" = no_auth ]
 		exit_status=0
 		if [ -z "$error" ] && body_is_intact; then
 			command "$@" "$body" || exit_status=$?

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,7 +19,10 @@ import (
 	"holt/httpapi/wire"
 )
 
-const sessionTimeout = 10 * time.Second
+const (
+	sessionTimeout = 10 * time.Second
+	checkInterval  = 10 * time.Second // between two searches for unreadable tasks
+)
 
 func main() {
 	roles := map[string]func(context.Context, *client.Client, string) error{"master": lead, "worker": work}
@@ -40,6 +44,10 @@ func run(name string, task []byte) []byte {
 
 // work runs the assigned tasks until the worker is no longer registered.
 func work(ctx context.Context, holt *client.Client, root string) error {
+	// The directory must not get the ACL of the first result.
+	if _, err := holt.CreateAs(ctx, root+"/status", nil, client.Making{Parents: true}); err != nil && !errors.Is(err, client.NodeExists) {
+		return err
+	}
 	session, err := holt.OpenSession(ctx, sessionTimeout)
 	if err != nil {
 		return err
@@ -64,6 +72,12 @@ func work(ctx context.Context, holt *client.Client, root string) error {
 		return err
 	}
 	defer registered.Close()
+	go reportUnreadable(ctx, holt, inbox, func() (names []string) {
+		for _, task := range assigned.List() {
+			names = append(names, task.Name)
+		}
+		return names
+	})
 	for {
 		if err := assigned.CatchUp(ctx); err != nil {
 			return err
@@ -74,12 +88,8 @@ func work(ctx context.Context, holt *client.Client, root string) error {
 			return errors.New("the worker is no longer registered")
 		}
 		for _, task := range assigned.List() {
-			finish := []wire.Op{
-				client.DeleteOp(inbox+"/"+task.Name, client.Any()),
-				client.PutOp(root+"/status/"+task.Name, run(task.Name, task.Data), client.Making{Parents: true}),
-			}
-			// NoNode means that the task was withdrawn.
-			if _, err := session.Client().Txn(ctx, finish); err != nil && !errors.Is(err, client.NoNode) {
+			err := finish(ctx, session.Client(), inbox+"/"+task.Name, root+"/status/"+task.Name, task.Data)
+			if skipTask(task.Name, err) != nil {
 				return err
 			}
 		}
@@ -88,6 +98,45 @@ func work(ctx context.Context, holt *client.Client, root string) error {
 		case <-unregistered:
 		case <-session.Lost():
 			return session.Err()
+		}
+	}
+}
+
+// finish runs a task, and replaces it with its result, which gets the same ACL.
+func finish(ctx context.Context, session *client.Client, task, result string, data []byte) error {
+	acl, err := copyACL(ctx, session, task)
+	if err != nil {
+		return err
+	}
+	_, err = session.Txn(ctx, []wire.Op{
+		client.DeleteOp(task, client.Any()),
+		client.PutOp(result, run(path.Base(task), data), client.Making{Parents: true, ACL: acl}),
+	})
+	return err
+}
+
+// skipTask keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others.
+func skipTask(name string, err error) error {
+	if errors.Is(err, client.NoAuth) || errors.Is(err, client.InvalidACL) || errors.Is(err, client.NodeExists) {
+		log.Printf("task %s is stuck: %v", name, err)
+	} else if !errors.Is(err, client.NoNode) {
+		return err
+	}
+	return nil
+}
+
+// reportUnreadable keeps naming the tasks that a live list omits because this process may not read them.
+func reportUnreadable(ctx context.Context, holt *client.Client, directory string, listed func() []string) {
+	for ctx.Err() == nil {
+		time.Sleep(checkInterval)
+		names, _ := children(ctx, holt, directory) // The next search follows a failed one.
+		readable := listed()
+		slices.Sort(readable)
+		for _, name := range names {
+			if _, found := slices.BinarySearch(readable, name); !found {
+				_, err := holt.Stat(ctx, directory+"/"+name, client.Local)
+				_ = skipTask(name, err)
+			}
 		}
 	}
 }
@@ -123,6 +172,7 @@ func (m *master) serve(ctx context.Context) error {
 		return err
 	}
 	defer tasks.Close()
+	go reportUnreadable(ctx, m.holt, m.root+"/tasks", func() []string { return tasks.Children(m.root + "/tasks") })
 	for {
 		workersChanged := workers.Changed()
 		tasksChanged := tasks.Changed()
@@ -144,7 +194,7 @@ func (m *master) serve(ctx context.Context) error {
 
 // checkWorkers returns the live workers, and lets the tasks of the dead ones wait again.
 func (m *master) checkWorkers(ctx context.Context, workers *recipes.Copy) ([]string, error) {
-	inboxes, err := m.children(ctx, m.root+"/assign")
+	inboxes, err := children(ctx, m.holt, m.root+"/assign")
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +215,7 @@ func (m *master) checkWorkers(ctx context.Context, workers *recipes.Copy) ([]str
 }
 
 func (m *master) takeBack(ctx context.Context, inbox string) error {
-	names, err := m.children(ctx, inbox)
+	names, err := children(ctx, m.holt, inbox)
 	if err != nil {
 		return err
 	}
@@ -193,31 +243,39 @@ func (m *master) assign(ctx context.Context, tasks *recipes.Copy, alive []string
 	return nil
 }
 
-var hiddenHash = regexp.MustCompile(`^digest:.*:x:`)
-
 // move moves a task with its ACL atomically, so that it is never lost or in two places.
 func (m *master) move(ctx context.Context, source, target string, checks ...wire.Op) error {
 	task, err := m.holt.Get(ctx, source, client.Local)
 	if err != nil {
 		return err
 	}
-	acl, err := m.holt.ACL(ctx, source, client.Local)
+	acl, err := copyACL(ctx, m.holt, source)
 	if err != nil {
 		return err
+	}
+	_, err = m.holt.Txn(ctx, append(checks,
+		m.term.CheckOp(),
+		client.DeleteOp(source, client.Tag(task.Tag)),
+		client.CreateOp(target, task.Data, client.Making{ACL: acl})))
+	return err
+}
+
+var hiddenHash = regexp.MustCompile(`^digest:.*:x:`)
+
+// copyACL omits the entries that only an administrator can copy, unless that leaves none, which would open the task.
+func copyACL(ctx context.Context, holt *client.Client, task string) (string, error) {
+	acl, err := holt.ACL(ctx, task, client.Local)
+	if err != nil {
+		return "", err
 	}
 	var entries []string
 	for _, e := range acl.ACL {
 		entries = append(entries, e.Scheme+":"+e.ID+":"+e.Perms)
 	}
-	// Only an administrator can copy password hashes. An empty ACL would open the task.
 	if visible := slices.DeleteFunc(slices.Clone(entries), hiddenHash.MatchString); len(visible) > 0 {
 		entries = visible
 	}
-	_, err = m.holt.Txn(ctx, append(checks,
-		m.term.CheckOp(),
-		client.DeleteOp(source, client.Tag(task.Tag)),
-		client.CreateOp(target, task.Data, client.Making{ACL: strings.Join(entries, ",")})))
-	return err
+	return strings.Join(entries, ","), nil
 }
 
 // skipRefusal keeps a withdrawn task or a dead worker from stopping the master. An outage does stop it.
@@ -229,8 +287,8 @@ func (m *master) skipRefusal(err error) error {
 	return nil
 }
 
-func (m *master) children(ctx context.Context, path string) (names []string, err error) {
-	for child, err := range m.holt.AllChildren(ctx, path, client.ChildrenQuery{}) {
+func children(ctx context.Context, holt *client.Client, directory string) (names []string, err error) {
+	for child, err := range holt.AllChildren(ctx, directory, client.ChildrenQuery{}) {
 		if err != nil {
 			return nil, err
 		}

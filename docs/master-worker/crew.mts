@@ -4,6 +4,9 @@ import { hostname } from "node:os";
 
 import { Client, HoltError, type Lock, NodeExists, NoNode, OutcomeUnknown, type Session, type Transaction, Unavailable } from "holt-client/node";
 
+/** The time between two searches for unreadable tasks, in milliseconds. */
+const CHECK_INTERVAL = 10_000;
+
 const holt = Client.fromEnv({ sessionTimeout: 10_000 });
 const [role, root] = process.argv.slice(2);
 
@@ -14,6 +17,7 @@ async function run(name: string, task: string): Promise<string> {
 }
 
 async function worker(): Promise<void> {
+  await createIfMissing(`${root}/status`); // It must not get the ACL of the first result.
   const session = await holt.session();
   const inbox = `${root}/assign/${session.owner}`;
   const join = session.transaction().create(`${root}/workers/${session.owner}`, "", { ephemeral: true, parents: true });
@@ -28,24 +32,51 @@ async function failWhenUnregistered(session: Session): Promise<void> {
 }
 
 async function runTasks(session: Session, inbox: string): Promise<void> {
-  for await (const tasks of await holt.members(inbox, { signal: session.signal })) {
-    for (const [name, task] of tasks) {
-      const result = await run(name, task);
-      const finish = session.transaction().delete(`${inbox}/${name}`).put(`${root}/status/${name}`, result, { parents: true });
-      await finish.commit().catch((error: unknown) => {
-        if (!(error instanceof NoNode)) throw error; // Otherwise, the task was withdrawn.
-      });
-    }
+  const assigned = await holt.members(inbox, { signal: session.signal });
+  reportUnreadable(inbox, (name) => assigned.value.has(name));
+  const finish = async (name: string, task: string) => {
+    const acl = await copyAcl(`${inbox}/${name}`);
+    const result = await run(name, task);
+    await session.transaction().delete(`${inbox}/${name}`).put(`${root}/status/${name}`, result, { parents: true, acl }).commit();
+  };
+  for await (const tasks of assigned) {
+    for (const [name, task] of tasks) await skipTask(name, finish(name, task));
   }
+}
+
+/** Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others. */
+async function skipTask(name: string, step: Promise<unknown>): Promise<void> {
+  try {
+    await step;
+  } catch (error) {
+    if (error instanceof NoNode) return;
+    if (!(error instanceof HoltError) || !["no_auth", "invalid_acl", "node_exists"].includes(error.code)) throw error;
+    console.warn(`task ${name} is stuck: ${error.message}`);
+  }
+}
+
+/** Keeps naming the tasks that a live list omits because this process may not read them. */
+function reportUnreadable(directory: string, isListed: (name: string) => boolean): void {
+  const search = async () => {
+    for (const name of await holt.children(directory)) {
+      if (!isListed(name)) await skipTask(name, holt.get(`${directory}/${name}`));
+    }
+  };
+  setInterval(() => void search().catch(() => undefined), CHECK_INTERVAL).unref(); // The next search follows a failed one.
+}
+
+async function createIfMissing(path: string): Promise<void> {
+  await holt.create(path, "", { parents: true }).catch((error: unknown) => {
+    if (!(error instanceof NodeExists)) throw error;
+  });
 }
 
 async function master(): Promise<void> {
   const term = await holt.elect(`${root}/master`, hostname());
   const workers = await holt.members(`${root}/workers`, { signal: term.signal });
   const tasks = await holt.members(`${root}/tasks`, { signal: term.signal });
-  await holt.create(`${root}/assign`).catch((error: unknown) => {
-    if (!(error instanceof NodeExists)) throw error;
-  });
+  await createIfMissing(`${root}/assign`);
+  reportUnreadable(`${root}/tasks`, (name) => tasks.value.has(name));
 
   let turn = 0;
   for await (const _ of changesOf(workers, tasks)) {
@@ -96,11 +127,15 @@ async function* changesOf(...lives: AsyncIterable<unknown>[]): AsyncGenerator<vo
 /** Moves a task with its ACL atomically, so that it is never lost or in two places. */
 async function move(transaction: Transaction, source: string, target: string): Promise<void> {
   const task = await holt.get(source);
-  const entries = await holt.acl(source);
-  // Only an administrator can copy password hashes. An empty ACL would open the task.
-  const visible = entries.filter((entry) => !/^digest:.*:x:/.test(entry));
-  const acl = visible.length > 0 ? visible : entries;
+  const acl = await copyAcl(source);
   await transaction.delete(source, { ifMatch: task.stat }).create(target, task.data, { acl }).commit();
+}
+
+/** Omits the entries that only an administrator can copy, unless that leaves none, which would open the task. */
+async function copyAcl(path: string): Promise<string[]> {
+  const entries = await holt.acl(path);
+  const visible = entries.filter((entry) => !/^digest:.*:x:/.test(entry));
+  return visible.length > 0 ? visible : entries;
 }
 
 /** Keeps a withdrawn task or a dead worker from stopping the master. An outage does stop it. */

@@ -6,9 +6,12 @@ import logging
 import socket
 import sys
 import threading
+import time
 from collections.abc import Iterable, Iterator
 
 import holt
+
+CHECK_INTERVAL = 10  # seconds between two searches for unreadable tasks
 
 
 def run(name: str, task: bytes) -> bytes:
@@ -18,6 +21,8 @@ def run(name: str, task: bytes) -> bytes:
 
 
 def worker(client: holt.Client, root: str) -> None:
+    with contextlib.suppress(holt.NodeExists):  # It must not get the ACL of the first result.
+        client.create(f"{root}/status", parents=True)
     session = client.session()
     inbox = f"{root}/assign/{session.owner}"
     join = session.transaction().create(f"{root}/workers/{session.owner}", ephemeral=True, parents=True)
@@ -31,12 +36,14 @@ def worker(client: holt.Client, root: str) -> None:
                     break
 
     threading.Thread(target=stop_when_unregistered, daemon=True).start()
+    threading.Thread(target=report_unreadable, args=(client, inbox, assigned), daemon=True).start()
     for tasks in assigned:
         for name, task in tasks.items():
-            result = run(name, task)
-            finish = session.transaction().delete(f"{inbox}/{name}").put(f"{root}/status/{name}", result, parents=True)
-            with contextlib.suppress(holt.NoNode):  # The task was withdrawn.
-                finish.commit()
+            with skipping_task(name):
+                acl = without_hidden_hashes(client.acl(f"{inbox}/{name}"))
+                result = run(name, task)
+                finish = session.transaction().delete(f"{inbox}/{name}")
+                finish.put(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
     sys.exit("the worker is no longer registered")
 
 
@@ -49,6 +56,7 @@ def master(client: holt.Client, root: str) -> None:
     changed = threading.Event()
     for live in workers, tasks:
         threading.Thread(target=signal_changes, args=(live, changed), daemon=True).start()
+    threading.Thread(target=report_unreadable, args=(client, f"{root}/tasks", tasks), daemon=True).start()
 
     turns = itertools.count()
     while True:
@@ -76,6 +84,29 @@ def master(client: holt.Client, root: str) -> None:
 def signal_changes(live: Iterable[object], changed: threading.Event) -> None:
     for _ in live:
         changed.set()
+
+
+def report_unreadable(client: holt.Client, directory: str, readable: holt.Live[dict[str, bytes]]) -> None:
+    """Names the tasks that a live list omits because this process may not read them."""
+    while True:
+        time.sleep(CHECK_INTERVAL)
+        with contextlib.suppress(holt.HoltError):
+            for name in set(client.children(directory)) - set(readable.value):
+                with skipping_task(name):
+                    client.get(f"{directory}/{name}")
+
+
+@contextlib.contextmanager
+def skipping_task(name: str) -> Iterator[None]:
+    """Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others."""
+    try:
+        yield
+    except holt.NoNode:
+        pass
+    except holt.HoltError as error:
+        if error.code not in ("no_auth", "invalid_acl", "node_exists"):
+            raise
+        logging.warning("task %s is stuck: %s", name, error)
 
 
 def without_hidden_hashes(acl: list[str]) -> list[str]:

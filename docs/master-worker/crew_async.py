@@ -10,6 +10,8 @@ from collections.abc import AsyncIterable, Iterator
 
 import holt
 
+CHECK_INTERVAL = 10  # seconds between two searches for unreadable tasks
+
 
 async def run(name: str, task: bytes) -> bytes:
     """Does the work of one task, and returns its result."""
@@ -18,6 +20,8 @@ async def run(name: str, task: bytes) -> bytes:
 
 
 async def worker(client: holt.AsyncClient, root: str) -> None:
+    with contextlib.suppress(holt.NodeExists):  # It must not get the ACL of the first result.
+        await client.create(f"{root}/status", parents=True)
     session = await client.session()
     inbox = f"{root}/assign/{session.owner}"
     join = session.transaction().create(f"{root}/workers/{session.owner}", ephemeral=True, parents=True)
@@ -33,12 +37,15 @@ async def worker(client: holt.AsyncClient, root: str) -> None:
             await assigned.close()
 
     stopper = asyncio.create_task(stop_when_unregistered())
+    reporter = asyncio.create_task(report_unreadable(client, inbox, assigned))
     async for tasks in assigned:
         for name, task in tasks.items():
-            result = await run(name, task)
-            finish = session.transaction().delete(f"{inbox}/{name}").put(f"{root}/status/{name}", result, parents=True)
-            with contextlib.suppress(holt.NoNode):  # The task was withdrawn.
-                await finish.commit()
+            with skipping_task(name):
+                acl = without_hidden_hashes(await client.acl(f"{inbox}/{name}"))
+                result = await run(name, task)
+                finish = session.transaction().delete(f"{inbox}/{name}")
+                await finish.put(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
+    reporter.cancel()
     await stopper
     sys.exit("the worker is no longer registered")
 
@@ -55,6 +62,7 @@ async def master(client: holt.AsyncClient, root: str) -> None:
         await asyncio.gather(
             signal_changes(workers, changed),
             signal_changes(tasks, changed),
+            report_unreadable(client, f"{root}/tasks", tasks),
             assign(client, root, term, workers, tasks, changed),
         )
 
@@ -92,6 +100,31 @@ async def assign(
             while_alive = term.transaction().check(f"{root}/workers/{chosen}")
             with skipping_refusals():
                 await move(client, while_alive, f"{root}/tasks/{name}", f"{root}/assign/{chosen}/{name}")
+
+
+async def report_unreadable(
+    client: holt.AsyncClient, directory: str, readable: holt.AsyncLive[dict[str, bytes]]
+) -> None:
+    """Names the tasks that a live list omits because this process may not read them."""
+    while True:
+        await asyncio.sleep(CHECK_INTERVAL)
+        with contextlib.suppress(holt.HoltError):
+            for name in set(await client.children(directory)) - set(readable.value):
+                with skipping_task(name):
+                    await client.get(f"{directory}/{name}")
+
+
+@contextlib.contextmanager
+def skipping_task(name: str) -> Iterator[None]:
+    """Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others."""
+    try:
+        yield
+    except holt.NoNode:
+        pass
+    except holt.HoltError as error:
+        if error.code not in ("no_auth", "invalid_acl", "node_exists"):
+            raise
+        logging.warning("task %s is stuck: %s", name, error)
 
 
 def without_hidden_hashes(acl: list[str]) -> list[str]:

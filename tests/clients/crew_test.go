@@ -66,7 +66,8 @@ func newCrew(t testing.TB, cluster *harness.Cluster) *crew {
 	return &crew{t: t, c: cluster.Client(0), endpoints: strings.Join(urls, ","), runs: map[string]int{}, programs: map[string]*os.Process{}}
 }
 
-func (w *crew) start(role, language string) {
+// start runs a program, and returns its standard error.
+func (w *crew) start(role, language string) *harness.Log {
 	name := role + " " + language
 	args := map[string][]string{
 		"go": {"./crew"}, "python": {python(), "crew.py"}, "asyncio": {python(), "crew_async.py"}, "typescript": {"node", "crew.mjs"},
@@ -82,6 +83,7 @@ func (w *crew) start(role, language string) {
 			w.exits.Add(1)
 		}
 	})
+	return log
 }
 
 // run runs a program until it exits, and counts the tasks that it starts.
@@ -310,6 +312,35 @@ func TestTheGuidesMastersKeepTheDataAndACLOfATask(t *testing.T) {
 		if string(z.Data) != data || !slices.Equal(got.ACL, want.ACL) {
 			t.Errorf("the reassigned task has the data %q and the ACL %v, want %q and %v", z.Data, got.ACL, data, want.ACL)
 		}
+	})
+}
+
+// A result gets the ACL of its task, but its directory does not. Both roles name a task that they may not read.
+func TestTheGuidesProgramsProtectAResultAndReportAnUnreadableTask(t *testing.T) {
+	t.Parallel()
+	forEachLanguage(t, func(t *testing.T, language string) {
+		w := newCrew(t, bin.NewMember(t, "a").Start().Ready().Alone())
+		masterLog, workerLog := w.start("master", language), w.start("worker", language)
+		w.awaitChildren("/crew/workers", 1)
+		const hidden = "ip:192.0.2.1:cdrwa"
+		_, err := w.c.Txn(t.Context(), []wire.Op{
+			client.CreateOp("/crew/tasks", nil, client.Making{}),
+			client.CreateOp("/crew/tasks/protected", nil, client.Making{ACL: "ip:127.0.0.0/8:r"}),
+			client.CreateOp("/crew/tasks/waiting", nil, client.Making{ACL: hidden}),
+			client.CreateOp("/crew/assign/"+w.children("/crew/workers")[0]+"/assigned", nil, client.Making{ACL: hidden}),
+		})
+		check(t, err)
+		w.awaitChildren("/crew/status", 1)
+		for path, want := range map[string]string{"/crew/status": "world", "/crew/status/protected": "ip"} {
+			got, err := w.c.ACL(t.Context(), path, client.Local)
+			check(t, err)
+			if len(got.ACL) != 1 || got.ACL[0].Scheme != want {
+				t.Errorf("%s has the ACL %v, want one entry with the scheme %s", path, got.ACL, want)
+			}
+		}
+		harness.Eventually(t, crewPatience, "both programs have named their unreadable task", func() bool {
+			return masterLog.Has("task waiting is stuck") && workerLog.Has("task assigned is stuck")
+		})
 	})
 }
 
