@@ -110,12 +110,12 @@ func finish(ctx context.Context, session *client.Client, task, result string, da
 	}
 	_, err = session.Txn(ctx, []wire.Op{
 		client.DeleteOp(task, client.Any()),
-		client.PutOp(result, run(path.Base(task), data), client.Making{Parents: true, ACL: acl}),
+		client.CreateOp(result, run(path.Base(task), data), client.Making{Parents: true, ACL: acl}),
 	})
 	return err
 }
 
-// skipTask keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others.
+// skipTask keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others.
 func skipTask(name string, err error) error {
 	if errors.Is(err, client.NoAuth) || errors.Is(err, client.InvalidACL) || errors.Is(err, client.NodeExists) {
 		log.Printf("task %s is stuck: %v", name, err)

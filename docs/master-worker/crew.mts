@@ -37,14 +37,14 @@ async function runTasks(session: Session, inbox: string): Promise<void> {
   const finish = async (name: string, task: string) => {
     const acl = await copyAcl(`${inbox}/${name}`);
     const result = await run(name, task);
-    await session.transaction().delete(`${inbox}/${name}`).put(`${root}/status/${name}`, result, { parents: true, acl }).commit();
+    await session.transaction().delete(`${inbox}/${name}`).create(`${root}/status/${name}`, result, { parents: true, acl }).commit();
   };
   for await (const tasks of assigned) {
     for (const [name, task] of tasks) await skipTask(name, finish(name, task));
   }
 }
 
-/** Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others. */
+/** Keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others. */
 async function skipTask(name: string, step: Promise<unknown>): Promise<void> {
   try {
     await step;

@@ -43,7 +43,7 @@ def worker(client: holt.Client, root: str) -> None:
                 acl = without_hidden_hashes(client.acl(f"{inbox}/{name}"))
                 result = run(name, task)
                 finish = session.transaction().delete(f"{inbox}/{name}")
-                finish.put(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
+                finish.create(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
     sys.exit("the worker is no longer registered")
 
 
@@ -98,7 +98,7 @@ def report_unreadable(client: holt.Client, directory: str, readable: holt.Live[d
 
 @contextlib.contextmanager
 def skipping_task(name: str) -> Iterator[None]:
-    """Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others."""
+    """Keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others."""
     try:
         yield
     except holt.NoNode:

@@ -44,7 +44,7 @@ async def worker(client: holt.AsyncClient, root: str) -> None:
                 acl = without_hidden_hashes(await client.acl(f"{inbox}/{name}"))
                 result = await run(name, task)
                 finish = session.transaction().delete(f"{inbox}/{name}")
-                await finish.put(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
+                await finish.create(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
     reporter.cancel()
     await stopper
     sys.exit("the worker is no longer registered")
@@ -116,7 +116,7 @@ async def report_unreadable(
 
 @contextlib.contextmanager
 def skipping_task(name: str) -> Iterator[None]:
-    """Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others."""
+    """Keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others."""
     try:
         yield
     except holt.NoNode:
