@@ -94,7 +94,7 @@ func TestTheFirstSignalEndsASlowRender(t *testing.T) {
 }
 
 // After SIGTERM, render finishes a reload that is running or due. If it cannot, it says so and fails, because the next
-// process would find the file up to date.
+// process repeats no reload that may have stopped this one.
 func TestRenderFinishesItsReloadAfterSIGTERM(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -109,7 +109,7 @@ func TestRenderFinishesItsReloadAfterSIGTERM(t *testing.T) {
 		{"running", "--watch", reload, release, cli.ExitDone, "reloaded"},
 		{"running without --watch", "", reload, release, cli.ExitDone, "reloaded"},
 		{"due", "--watch", `[ -e failed ] && exec echo reloaded; : >failed; echo reloading; ` + awaitRelease + `; exit 3`, release, cli.ExitDone, "reloaded"},
-		{"failing", "--watch", "echo reloading; exit 3", nil, cli.ExitFailed, "--reload failed: exit status 3\n"},
+		{"failing", "--watch", `echo reloading; ` + awaitRelease + `; exit 3`, release, cli.ExitFailed, "--reload failed: exit status 3\n"},
 		{"hanging", "--watch", reload, nil, cli.ExitFailed, "did not finish within 10s"},
 		{
 			"a second signal", "--watch", reload, func(_ *scriptEnv, p *processtest.Process) { p.Signal(syscall.SIGTERM) },
