@@ -29,10 +29,11 @@ func Parse(name string, r io.Reader) (*Template, error) {
 	if strings.TrimSpace(source) == "" {
 		return nil, fmt.Errorf("the template %s is empty", name)
 	}
-	// Only the calls that addLookahead inserts may use its functions, so the parser must not know them.
+	// Only the calls that addLookahead and rewriteTree insert may use these functions, so the parser must not know them.
 	reads := new(execution).functions()
 	delete(reads, announceFunction)
 	delete(reads, readyFunction)
+	delete(reads, conditionFunction)
 	parsed := template.New(name).Option("missingkey=error").Funcs(strictBuiltins()).Funcs(textFunctions()).Funcs(reads)
 	if _, err := parsed.Parse(source); err != nil {
 		return nil, withEquivalent(err)

@@ -94,6 +94,7 @@ type snapshotZnode struct {
 	numChildren int64 // including unreadable ones
 	mzxid       znode.Zxid
 	ephemeral   bool
+	readAs      znode.Type // NoType until reader.typeOf has been called
 }
 
 // takeSnapshot reads the initial state of a watch, which is the one request that returns many subtrees at the same zxid.
@@ -132,7 +133,7 @@ func readInitialState(ctx context.Context, c *client.Client, scope dependencies,
 				return nil, fmt.Errorf("the subtrees that the template reads are larger than %d MiB", maxBytes>>20)
 			}
 			stat := m.Znode.Stat
-			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), stat.NumChildren, znode.Zxid(stat.Mzxid), stat.EphemeralOwner != ""}
+			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), stat.NumChildren, znode.Zxid(stat.Mzxid), stat.EphemeralOwner != "", znode.NoType}
 		}
 	}
 	return nil, fmt.Errorf("the watch of %s ended before its initial state was complete", options.Paths[0])
