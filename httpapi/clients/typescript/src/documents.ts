@@ -30,7 +30,7 @@ export interface PutDocumentOptions extends AclOptions, WriteOptions {
   lists?: "json" | "children";
   /** With "typed", a string such as "1234" even replaces a number. Use "text" to write back a document that was read as text. */
   values?: "typed" | "text";
-  /** Stores a key such as "text/html" as several levels, or as one znode. Reads need "escape" too. */
+  /** Stores a key such as "text/html" as several levels, or as one znode. Reads need "escape" too. By default, it is refused. */
   slashes?: "split" | "escape";
 }
 

@@ -61,6 +61,12 @@ class BadVersion(HoltError):
     code = "bad_version"
 
 
+class WrongType(HoltError):
+    """The value does not spell the type of its key."""
+
+    code = "wrong_type"
+
+
 class SessionExpired(HoltError):
     """The session has ended, or could not be renewed in time."""
 
@@ -113,7 +119,7 @@ class Closed(HoltError):
     code = "closed"
 
 
-_REJECTIONS = (BadArguments, AuthFailed, NoAuth, NoNode, NodeExists, NotEmpty, BadVersion, SessionExpired)
+_REJECTIONS = (BadArguments, AuthFailed, NoAuth, NoNode, NodeExists, NotEmpty, BadVersion, WrongType, SessionExpired)
 
 
 def rejection(message: str, problem: dict[str, Any]) -> HoltError:
