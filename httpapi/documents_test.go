@@ -185,7 +185,7 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 		if wrote {
 			zxid += `,"transaction":` + zxid
 		}
-		s.do(putApp + "?prune=true\n\n{a: later, x: 1, y: 1}").is(200)
+		s.do(putApp + "?prune=true\n\n{a: 99, x: 1, y: 1}").is(200)
 		before := s.bytes()
 		s.do(request).is(200).has("Idempotent-Replayed", "true").wantBody(`{"zxid":` + zxid + "}\n")
 		s.do(request+"\nmore: 1").fails(422, wire.IdempotencyMismatch)
@@ -231,7 +231,7 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	s.do(putApp + "?acl=auth::cdrwa" + basic("ann") + "\n\nsecret: x").is(200)
 	tag := s.do(getApp + basic("ann")).is(200).header.Get("ETag")
 	for _, request := range []string{
-		getApp, getApp + "\nIf-None-Match: " + tag, checkApp(tag), putApp + "\n\nsecret: x", putApp + "\n\nsecret/deep: x",
+		getApp, getApp + "\nIf-None-Match: " + tag, checkApp(tag), putApp + "\n\nsecret: x", putApp + "\n\nsecret: {deep: x}",
 		putApp + "?prune=true\n\na: 2", putApp + "\nIf-Match: " + tag + "\n\na: 2",
 	} {
 		s.do(request).fails(403, wire.NoAuth)
@@ -245,7 +245,7 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 // A policy on a part of a document denies only the requests that need a permission there.
 func TestDocumentUnderAPolicy(t *testing.T) {
 	s, ann := start(t), basic("ann")
-	s.do(putApp + "\n\n{a: 1, secret/key: x}").is(200)
+	s.do(putApp + "\n\n{a: 1, secret: {key: x}}").is(200)
 	tag := s.documentTag()
 	root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	policy, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.Read}})
@@ -255,14 +255,14 @@ func TestDocumentUnderAPolicy(t *testing.T) {
 	}
 	for _, request := range []string{
 		getApp, getApp + "/secret/missing", getApp + "\nIf-None-Match: " + tag, checkApp(tag),
-		putApp + "?dry_run=true\n\nsecret/key: x", putApp + "\nIdempotency-Key: k\n\nsecret/key: x",
-		putApp + ann + "\n\n{a: 2, secret/key: y}", putApp + "?prune=true" + ann + "\n\na: 2",
+		putApp + "?dry_run=true\n\nsecret: {key: x}", putApp + "\nIdempotency-Key: k\n\nsecret: {key: x}",
+		putApp + ann + "\n\n{a: 2, secret: {key: y}}", putApp + "?prune=true" + ann + "\n\na: 2",
 	} {
 		s.do(request).fails(403, wire.NoAuth)
 	}
 	s.do(getApp+ann).is(200).has("ETag", tag)
 	s.do(putApp + "\n\na: 2").is(200)
-	s.do(putApp + ann + "\n\n{a: 3, secret/key: x}").is(200)
+	s.do(putApp + ann + "\n\n{a: 3, secret: {key: x}}").is(200)
 }
 
 // A YAML value that consists only of an anchor, as an unquoted password may, causes a warning with its line number, in

@@ -20,7 +20,7 @@ func TestDryRunOfADocumentWarnsOnceAndWritesNothing(t *testing.T) {
 	var log bytes.Buffer
 	c := connect(t, client.Config{Endpoints: []string{s.URL}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	for i := range 202 {
-		written, err := c.PutDocument(t.Context(), fmt.Sprint("/app", i/2), "a/b: 1", client.DocumentOptions{DryRun: true})
+		written, err := c.PutDocument(t.Context(), fmt.Sprint("/app", i/2), "a: {b: 010}", client.DocumentOptions{DryRun: true})
 		if err != nil || len(written.Changes) != 3 || len(written.Warnings) != 1 {
 			t.Fatalf("dry run %d: PutDocument() = %+v, %v, want three changes and a warning", i, written, err)
 		}

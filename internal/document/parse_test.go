@@ -3,6 +3,7 @@ package document
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -34,6 +35,26 @@ func TestMayHaveAliases(t *testing.T) {
 	} {
 		if got := MayHaveAliases(text); got != want {
 			t.Errorf("MayHaveAliases(%q) = %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestAKeyWithASlashNeedsAnOption(t *testing.T) {
+	for _, tt := range []struct {
+		source    string
+		options   Options
+		isRefused bool
+	}{
+		{"a: {text/html: 1}", Options{}, true},
+		{`{"text/html": 1}`, Options{}, true},
+		{"text/html: 1", Options{Slashes: SplitSlashes}, false},
+		{"text/html: 1", Options{Slashes: EscapeSlashes}, false},
+		{"a: [{text/html: 1}]", Options{}, false},
+		{"text/html=1", Options{Properties: true}, false},
+	} {
+		_, err := Parse([]byte(tt.source), top, tt.options)
+		if (err != nil) != tt.isRefused || err != nil && !strings.Contains(err.Error(), "slashes=split") {
+			t.Errorf("Parse(%q, %+v) = %v, want a refusal that names slashes=split: %t", tt.source, tt.options, err, tt.isRefused)
 		}
 	}
 }

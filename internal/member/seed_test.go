@@ -16,7 +16,7 @@ import (
 func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	c := defaults()
 	c.Seed = t.TempDir() + "/seed.yaml"
-	if err := os.WriteFile(c.Seed, []byte("jobs/item-0000000007: &x7\n"), 0o600); err != nil {
+	if err := os.WriteFile(c.Seed, []byte("jobs:\n  item-0000000007: &x7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var log strings.Builder
@@ -38,22 +38,22 @@ func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	}
 }
 
-// HOLT_SEED_VALUES and HOLT_SEED_SLASHES select typed values and escaped slashes. If they are unset and would matter,
-// the log suggests them.
+// HOLT_SEED_VALUES and HOLT_SEED_SLASHES select typed values and escaped slashes. A key with a slash needs the latter.
 func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 	c := defaults()
 	c.Seed = t.TempDir() + "/seed.json"
 	if err := os.WriteFile(c.Seed, []byte(`{"text/html": "1234"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := c.readSeed(slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(c.seedError(err).Error(), "HOLT_SEED_SLASHES") {
+		t.Errorf("without the options, readSeed() = %v, want an error that leads to HOLT_SEED_SLASHES", err)
+	}
 	for _, tc := range []struct {
 		values, slashes, path string
 		want                  znode.Type
-		wantAdvice            int
 	}{
-		{"", "", "/text/html", znode.StringType, 2},
-		{"text", "split", "/text/html", znode.NoType, 0},
-		{"typed", "escape", "/text%2Fhtml", znode.StringType, 0},
+		{"text", "split", "/text/html", znode.NoType},
+		{"typed", "escape", "/text%2Fhtml", znode.StringType.Declared()},
 	} {
 		c.SeedValues, c.SeedSlashes = tc.values, tc.slashes
 		var log strings.Builder
@@ -64,8 +64,8 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 		if n := seed.Tree.Get(znode.MustPath(tc.path)); n == nil || n.Type() != tc.want {
 			t.Errorf("with %q and %q, the seed has %s = %+v, want a znode of the type %q", tc.values, tc.slashes, tc.path, n, tc.want)
 		}
-		if got := strings.Count(log.String(), "HOLT_SEED_"); got != tc.wantAdvice {
-			t.Errorf("with %q and %q, the log names %d settings, want %d:\n%s", tc.values, tc.slashes, got, tc.wantAdvice, &log)
+		if got := strings.Count(log.String(), "HOLT_SEED_"); got != 0 {
+			t.Errorf("with %q and %q, the log names %d settings, want none:\n%s", tc.values, tc.slashes, got, &log)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 // directory, an oversized value, and a nonempty seed on a member that awaits a restore or an import.
 func TestReadSeedBuildsATreeOrReportsAnError(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("seed.yaml", []byte("a: 1\nb/c: four\n"), 0o600); err != nil {
+	if err := os.WriteFile("seed.yaml", []byte("a: 1\nb: {c: four}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
@@ -115,12 +115,12 @@ func TestIgnoredSeedWarnsOnlyIfTheTreeHasNoneOfItsKeys(t *testing.T) {
 	putZnode(t, first.Ready(), "/present")
 	first.Stop()
 	for create, want := range map[string]string{
-		"echo 'app: {present: 1}' >seed":        "WARN",
-		"mkdir seed && touch seed/app":          "WARN",
-		"echo '{app: 1, present/new: 2}' >seed": "INFO",
-		"echo '{invalid' >seed":                 "INFO",
-		"touch seed":                            "INFO",
-		"mkfifo seed":                           "INFO",
+		"echo 'app: {present: 1}' >seed":           "WARN",
+		"mkdir seed && touch seed/app":             "WARN",
+		"echo '{app: 1, present: {new: 2}}' >seed": "INFO",
+		"echo '{invalid' >seed":                    "INFO",
+		"touch seed":                               "INFO",
+		"mkfifo seed":                              "INFO",
 	} {
 		s := processtest.Serve(t, create, data, "HOLT_SEED=seed")
 		if got := s.Await(`level=(\w+) msg="HOLT_SEED is ignored`); got != want {

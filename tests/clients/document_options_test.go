@@ -181,7 +181,8 @@ var documentOptionCases = []struct {
 	{name: "typed string", write: documentCall{Body: `{"a":"2"}`, Values: "typed"}, changes: 1, want: `{"a":"2"}`},
 	{name: "text", write: documentCall{Body: `{"a":"2"}`, Values: "text"}, changes: 1, want: `{"a":2}`},
 	{name: "read as text", write: documentCall{Body: "a: 1"}, read: documentCall{Values: "text"}, want: `{"a":"1"}`},
-	{name: "slash", write: documentCall{Body: "b/c: 2"}, changes: 2, warns: true, want: `{"a":1,"b":{"c":2}}`},
+	{name: "slash", write: documentCall{Body: "b/c: 2"}, want: "bad_arguments"},
+	{name: "wrong type", write: documentCall{Body: "a: fast"}, want: "wrong_type"},
 	{name: "split", write: documentCall{Body: "b/c: 2", Slashes: "split"}, read: documentCall{Slashes: "split"}, changes: 2, want: `{"a":1,"b":{"c":2}}`},
 	{name: "escape", write: documentCall{Body: "b/c: 2", Slashes: "escape"}, changes: 1, want: `{"a":1,"b%2Fc":2}`},
 	{name: "unescape", write: documentCall{Body: "b/c: 2", Slashes: "escape"}, read: documentCall{Slashes: "escape"}, changes: 1, want: `{"a":1,"b/c":2}`},
@@ -232,7 +233,7 @@ func TestWarningsAreLoggedOnceForEachOf100Paths(t *testing.T) {
 	forLanguages(t, omitLayers(languages), func(t *testing.T, language string) {
 		call := startDocumentClient(t, language, m.URL)
 		for i := range 101 {
-			for j, body := range []string{"a: 1", "a/b: 1", "a/b: 1"} {
+			for j, body := range []string{"a: 1", "a: 010", "a: 010"} {
 				got := call(documentCall{Method: "write", Path: fmt.Sprint("/", i), Body: body, DryRun: true})
 				if want := i < 100 && j == 1; (got.Log != "") != want || (len(got.Warnings) > 0) != (j > 0) {
 					t.Fatalf("write %d of path %d returned %+v, want a log message: %t, and warnings: %t", j, i, got, want, j > 0)

@@ -51,7 +51,7 @@ func TestExampleStartsWithOneCommand(t *testing.T) {
 // leader and the leading shop instance are killed, and after the cluster is wiped and seeded again.
 func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 	t.Parallel()
-	cluster := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": exampleFile("seed.yaml"), "HOLT_SEED_VALUES": "typed"}).Start()
+	cluster := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": exampleFile("seed.yaml")}).Start()
 	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + strings.Join(cluster.URLs(0), ",")}
 	start := func(name string, args ...string) (cmd *exec.Cmd, firstLine string) {
 		cmd = command(t, env, name, args...)
@@ -114,7 +114,10 @@ func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 	}
 
 	wantWorking("Hello", 2)
-	undo := run("echo 'config/greeting: Welcome' | holt apply /shop -")
+	if refusal := run("holt set /shop/config/report_seconds often 2>&1; test $? = 7"); !strings.Contains(refusal, "takes only a number") {
+		t.Errorf("holt set printed %q, want a refusal that names the type", refusal)
+	}
+	undo := run("echo 'config: {greeting: Welcome}' | holt apply /shop -")
 	wantWorking("Welcome", 2)
 	run(undo)
 	wantWorking("Hello", 2)

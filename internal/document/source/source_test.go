@@ -52,7 +52,7 @@ func TestParseConvertsDocumentsToZnodesInEveryEncoding(t *testing.T) {
 			"/tag= /notes /notes/shop.io /notes/shop.io/tier=web /hosts=[{\"path\":\"/\",\"port\":80}] /script=echo {{ .Name }}\nexit\n"},
 	} {
 		for encoding, text := range textfiletest.Forms(tt.text) {
-			if got := describe(Parse(strings.NewReader(text), "f", znode.Root, document.Options{})); got != tt.want {
+			if got := describe(Parse(strings.NewReader(text), "f", znode.Root, document.Options{Slashes: document.SplitSlashes})); got != tt.want {
 				t.Errorf("%s, %s: got %q, want %q", tt.name, encoding, got, tt.want)
 			}
 		}
@@ -71,7 +71,7 @@ func TestParseReportsMistakes(t *testing.T) {
 	}
 	for _, tt := range []struct{ file, text, want string }{
 		{"f", "a: {}\n'a': {}", "f: line 2: duplicate key"},
-		{"f", "a/b: 1\na:\n  b: 2", "line 3: duplicate key"},
+		{"f", "a/b: 1", "line 1: the key \"a/b\" has a slash"},
 		{"f", "a:\n- x: 1\n  x: 2", "line 3: duplicate key"},
 		{"f", "{\"a\": {\n},\n\"a\": 2}", "line 3: duplicate key"},
 		{"f", "a: 1\n..: 2", "line 2: invalid key"},

@@ -280,10 +280,14 @@ func (d *treeDiff) compareZnode(a, b *treeSide) error {
 	return d.found(cli.TreeChange{Change: "changed", Path: d.path(b.at), What: what})
 }
 
-// sameType reports whether documents read the equal data of two znodes alike. They do not show the empty data of a parent.
+// sameType reports whether two znodes with equal data take the same texts, and whether documents read them alike. Those do not
+// show the empty data of a parent.
 func sameType(a, b *client.TreeNode) bool {
 	isHidden := func(n *client.TreeNode) bool { return len(n.Data) == 0 && n.Stat != nil && n.Stat.NumChildren > 0 }
 	x, y := recordedType(a), recordedType(b)
+	if x.IsDeclared() || y.IsDeclared() {
+		return x == y
+	}
 	return x == y || isHidden(a) || isHidden(b) || document.TypeOf(string(a.Data), x) == document.TypeOf(string(b.Data), y)
 }
 

@@ -5,22 +5,42 @@ import (
 	"context"
 
 	"holt/internal/document"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
+
+// This file serves only a cluster below znode.DeclaredTypeRules. Delete it once command.OldestVersion is 14.
+
+// dropEarlyDeclarations keeps a document from declaring types that the cluster of v cannot store.
+func (w *DocumentWrite) dropEarlyDeclarations(v View) {
+	if v.state.Rules < znode.DeclaredTypeRules {
+		w.Source.DropDeclarations()
+	}
+}
+
+// requireDeclaredTypes fails unless the cluster accepts a declared type, which this member may not have learned yet.
+func (s *Service) requireDeclaredTypes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
+	defer cancel()
+	state, err := s.reader.Linearizable(ctx)
+	if err != nil || state.Rules >= znode.DeclaredTypeRules {
+		return err
+	}
+	return &Error{Code: Behind, Detail: "declaring a type " + command.NeedsVersion(znode.DeclaredTypeRules, state.Rules)}
+}
 
 // keepTypes gives a type to the ops that write mere text, so that a word such as off leaves a flag a boolean, and the output of
 // echo leaves a number a number. The text is stored as it is. An idempotency key has been bound by then, so a retry matches it
 // whatever type the znode has by that time. No result depends on the type, so a caller who may only write learns nothing.
 //
-// It serves only a cluster that has not reached znode.DeclaredTypeRules, so it also reduces each declaration to a recorded type.
-//
 // This member's state decides, because a key keeps its type for a long time. Only two writes cost a linearizable read: one to a
 // znode that may be too new for the member, and one that would remove a type, which a newer write may have stated.
 func (s *Service) keepTypes(ctx context.Context, state *znode.State, txns []znode.Txn) (err error) {
-	for i := range txns {
-		for k := range txns[i].Ops {
-			txns[i].Ops[k].Type = txns[i].Ops[k].Type.Bare()
-		}
+	switch {
+	case state.Rules >= znode.DeclaredTypeRules:
+		return nil
+	case anyOpOfBatch(txns, func(op *znode.Op) bool { return op.Type.IsDeclared() }):
+		return s.requireDeclaredTypes(ctx)
 	}
 	tree := state.Tree
 	mayGetType := func(op *znode.Op) bool {
