@@ -13,7 +13,7 @@ import holt
 class ShopTest(unittest.TestCase):
     def setUp(self):
         seed = pathlib.Path(__file__).with_name("seed.yaml")
-        self.server = holt.testing.Server(seed=seed, env={"HOLT_SEED_VALUES": "typed"})
+        self.server = holt.testing.Server(seed=seed)
         self.addCleanup(self.server.close)
 
     def await_status(self, address, condition):
@@ -25,10 +25,16 @@ class ShopTest(unittest.TestCase):
             time.sleep(0.05)
         self.fail(f"the status is still {status}")
 
+    def test_a_value_of_the_wrong_type_is_refused(self):
+        client = self.server.client()
+        with self.assertRaises(holt.WrongType):
+            client.put_document("/shop/config", {"greeting": "Hi", "report_seconds": "often"})
+        self.assertEqual(client.document("/shop/config").value, {"greeting": "Hello", "report_seconds": 10})
+
     def test_a_bad_release_is_ignored_whole(self):
         client = self.server.client()
         with app.running(client) as address:
-            client.put_document("/shop/config", {"greeting": "Hi", "report_seconds": "often"})
+            client.put_document("/shop/config", {"greeting": "Hi", "report_seconds": 0})
             self.await_status(address, lambda status: status["config_error"] and status["greeting"] == "Hello")
             client.put_document("/shop/config", {"report_seconds": 5})
             self.await_status(address, lambda status: not status["config_error"] and status["greeting"] == "Hi")
