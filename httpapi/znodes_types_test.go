@@ -14,7 +14,7 @@ func TestAPutDeclaresAndRemovesAType(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/limit?type=number\n\nfast").fails(422, wire.WrongType)
 	s.do("PUT /v1/znodes/limit?type=mapping\n\n").fails(400, wire.BadArguments)
-	s.do("POST /v1/txn\n\n"+`{"ops":[{"op":"put","path":"/limit","data":"5","declared":true}]}`).fails(400, wire.BadArguments)
+	s.do("POST /v1/txn\nContent-Type: application/json\n\n"+`{"ops":[{"op":"put","path":"/limit","data":"5","declared":true}]}`).fails(400, wire.BadArguments)
 	s.do("PUT /v1/znodes/limit?type=number\n\n5").is(201)
 	for _, read := range []string{"znodes/limit?format=json", "children?include=type", "tree/limit?include=data"} {
 		if body := s.do("GET /v1/" + read).is(200).body; !strings.Contains(body, `"type":"number","declared":true`) {
@@ -67,7 +67,7 @@ func TestImportsUndosAndBackupsCopyAValueWithItsType(t *testing.T) {
 	s.do("PUT /v1/znodes/app/plain\n\nword").is(201)
 	load := "?replace=true\nContent-Type: application/x-ndjson\n\n" + s.do("GET /v1/tree/app?include=data").is(200).body
 	swapTypes := func() {
-		s.do("POST /v1/txn\n\n" + `{"ops":[{"op":"set","path":"/app/typed","data":"1","type":"inferred"},` +
+		s.do("POST /v1/txn\nContent-Type: application/json\n\n" + `{"ops":[{"op":"set","path":"/app/typed","data":"1","type":"inferred"},` +
 			`{"op":"set","path":"/app/plain","data":"2","type":"number","declared":true}]}`).is(200)
 		wantTypes("a transaction", "/app", znode.NoType, number)
 	}
