@@ -524,6 +524,7 @@ func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 	})}
 	r.start("config.sh", "/service/first", "first")
 	instances := r.start("instances.sh", "/service")
+	follower := r.call(`follow /service/first echo`)
 	for _, value := range []string{"blue", "green"} {
 		isOpen.Store(false)
 		refusedPaths.Clear()
@@ -537,6 +538,7 @@ func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 		isOpen.Store(true)
 		r.await("the file contains "+value, func() bool { return r.read("first") == value })
 		instances.awaitOutput(value)
+		follower.awaitOutput(value)
 	}
 	advance(r.savedPosition())
 	r.start("watch.sh", scriptOrders, "position").awaitOutput("reset")
