@@ -10,6 +10,15 @@ type Restored struct {
 	KeptAccess string `json:"kept_access,omitempty"`
 	// Policies is nil unless the cluster kept its policies and there is something to report about them.
 	Policies *RestoredPolicies `json:"policies,omitempty"`
+	// StandIns is nil unless ephemerals of the ended sessions have stayed.
+	StandIns *StandIns `json:"stand_ins,omitempty"`
+}
+
+// StandIns describes the sessions that hold the locks, claims and ZooKeeper ephemerals of the sessions that a restore has ended.
+type StandIns struct {
+	Sessions   int64 `json:"sessions"`
+	Ephemerals int64 `json:"ephemerals"`
+	TimeoutMs  int64 `json:"timeout_ms"` // the longest of their timeouts
 }
 
 // RestoredPolicies compares the policies after a restore with those in the backup. Each list has at most 1,000 paths.

@@ -197,7 +197,7 @@ func (s *Service) auditBatch(c *Caller, txns []znode.Txn, results []*znode.Resul
 		if err != nil {
 			s.auditWrite(c, txns[i].Ops, nil, err)
 		} else {
-			s.auditWrite(c, txns[i].Ops, results[i], s.sessionError(&txns[i], results[i]))
+			s.auditWrite(c, txns[i].Ops, results[i], s.resultError(&txns[i], results[i]))
 		}
 	}
 }

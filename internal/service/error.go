@@ -51,6 +51,9 @@ type Error struct {
 	Replayed bool
 	// Applied means that the write was applied earlier, but its effects ended with its session.
 	Applied bool
+	// Evicted means, for the code OutcomeUnknown, that the idempotency key was used before and its outcome is no longer stored.
+	// This request was not applied, and a repetition gets the same error.
+	Evicted bool
 	// Oldest is a state in which the read would succeed, for the code HistoryExpired. It is nil if no history is kept.
 	Oldest *znode.Moment
 	// Limit is the limit on the size of a write that was exceeded, and Size is that size. Either may be 0 if it is unknown.
@@ -58,6 +61,8 @@ type Error struct {
 
 	// audited means that the error describes a rejected transaction, which is already in the audit log.
 	audited bool
+	// earlierClaim is znode.Result.EarlierClaim, if Evicted is set.
+	earlierClaim znode.Zxid
 }
 
 func (e *Error) Error() string { return string(e.Code) + ": " + e.Detail }

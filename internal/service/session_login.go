@@ -141,7 +141,7 @@ func (s *Service) setLogin(ctx context.Context, c *Caller, l znode.Login) error 
 	if res := results[0]; res.Code == znode.QuotaExceeded { // The user has used up its share of sessions.
 		return &Error{Code: Code(res.Code.String()), Detail: s.QuotaDetail(&res.Ops[0])}
 	}
-	return s.sessionError(&txns[0], results[0])
+	return s.resultError(&txns[0], results[0])
 }
 
 // CloseIfProvisional closes the caller's session if it has never had the login that is required. The protocol calls it

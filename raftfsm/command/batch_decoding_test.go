@@ -62,6 +62,9 @@ func TestDecodeValidatesBatches(t *testing.T) {
 
 		{"a session", true, rawBatch(1, rawTxn(txnSession, ann, create))},
 		{"a session and a key", true, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), create))},
+		{"a former key", true, rawBatch(1, rawTxn(txnOnce|txnFormerKey, slices.Concat(once, slices.Repeat([]byte{1}, 16)), create))},
+		{"a former key of zeros", false, rawBatch(1, rawTxn(txnOnce|txnFormerKey, slices.Concat(once, make([]byte, 16)), create))},
+		{"only a former key", false, rawBatch(1, rawTxn(txnFormerKey, slices.Repeat([]byte{1}, 16), create))},
 		{"a session without its key", false, rawBatch(1, rawTxn(txnSession, nil, create))},
 		{"an unknown flag in a transaction header", false, rawBatch(1, rawTxn(0x80, nil, create))},
 		{"no transaction header", false, rawBatch(1, rawCommand(1, 1, create)[10:])},

@@ -67,9 +67,13 @@ const (
 // txnGeneration is the header flag which indicates that the generation of the session follows.
 const txnGeneration = 16
 
+// txnFormerKey is the header flag which indicates that znode.Once.FormerKey follows the fingerprint. It requires txnOnce and
+// znode.NamedKeyRules.
+const txnFormerKey = 32
+
 // txnHeadBytes is an upper bound on the size of a transaction's header without the identities: flags, session key, Once,
 // generation and number of ops.
-const txnHeadBytes = 1 + len(znode.SessionKey{}) + 32 + 2*binary.MaxVarintLen64
+const txnHeadBytes = 1 + len(znode.SessionKey{}) + 48 + 2*binary.MaxVarintLen64
 
 // Append appends the encoding of c to b.
 func (c *Command) Append(b []byte) []byte {
@@ -111,6 +115,9 @@ func appendHead(b []byte, t, before *znode.Txn) []byte {
 	if t.Once != nil {
 		flags |= txnOnce
 	}
+	if t.Once != nil && t.Once.HasFormerKey() {
+		flags |= txnFormerKey
+	}
 	if t.Who != "" {
 		flags |= txnWho
 	}
@@ -129,6 +136,9 @@ func appendHead(b []byte, t, before *znode.Txn) []byte {
 	}
 	if t.Once != nil {
 		b = append(append(b, t.Once.Key[:]...), t.Once.Print[:]...)
+	}
+	if flags&txnFormerKey != 0 {
+		b = append(b, t.Once.FormerKey[:]...)
 	}
 	switch t.Who {
 	case "":
@@ -311,7 +321,7 @@ func (r *reader) head(kind byte, t, before *znode.Txn) {
 	case kindBatch:
 		flags = r.byte()
 	}
-	if flags&^txnGeneration >= txnFlags {
+	if flags&^(txnGeneration|txnFormerKey) >= txnFlags || flags&(txnOnce|txnFormerKey) == txnFormerKey {
 		r.bad = true
 		return
 	}
@@ -328,6 +338,10 @@ func (r *reader) head(kind byte, t, before *znode.Txn) {
 		t.Once = &znode.Once{}
 		copy(t.Once.Key[:], r.take(len(t.Once.Key)))
 		copy(t.Once.Print[:], r.take(len(t.Once.Print)))
+	}
+	if flags&txnFormerKey != 0 {
+		copy(t.Once.FormerKey[:], r.take(len(t.Once.FormerKey)))
+		r.bad = r.bad || !t.Once.HasFormerKey()
 	}
 	if flags&txnWho != 0 {
 		if t.Who = acl.Who(r.str()); t.Who == "" {

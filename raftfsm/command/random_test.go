@@ -40,6 +40,9 @@ func drawBatch(t *rapid.T) *Command {
 			continue
 		}
 		txn.Once = znode.NewOnce(rapid.String().Draw(t, "key"), txn)
+		if rapid.Bool().Draw(t, "has a former key") {
+			txn.Once.FormerKey = znode.HashKey(rapid.String().Draw(t, "former key"))
+		}
 		if first := &txn.Ops[0]; first.Kind == znode.OpenSession {
 			first.Session.Seal = znode.Seal(*drawKey(t))
 		}

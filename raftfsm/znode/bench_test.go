@@ -45,7 +45,7 @@ func sizes(b *testing.B, bench func(*testing.B, *Machine, []Path)) {
 	}
 }
 
-func mustApply(b *testing.B, m *Machine, txn *Txn) {
+func mustApply(b testing.TB, m *Machine, txn *Txn) {
 	if r := m.Apply(txn); r.Code != OK {
 		b.Fatalf("Apply() = %s, want ok", r.Code)
 	}

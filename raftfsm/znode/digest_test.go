@@ -27,6 +27,11 @@ func recomputeDigest(m *Machine) Digest {
 			sessions += xxhash.Sum64(encoded) * uint64(q.client)
 		}
 	}
+	for c := range m.evictedKeys.chunks() {
+		for record := range slices.Chunk(c.b, keyRecordBytes) {
+			sessions += xxhash.Sum64(record) * uint64(2*c.base+1)
+		}
+	}
 	var h hasher
 	h.add(uint64(m.zxid), uint64(m.time), uint64(count), nodes, sessions)
 	return Digest(h.sum())

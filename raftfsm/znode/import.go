@@ -49,7 +49,7 @@ func (m *Machine) Import(s *State) (ended, opened []*Session) {
 	first := Owner(max(m.zxid, s.Zxid+spareImportZxids, ClockZxid(m.now)) + 1)
 	z := Zxid(first) + Zxid(len(source.ids))
 	tree := s.Tree.withoutTrails()
-	ended = m.replaceTree(tree, z, m.now)
+	ended = m.replaceTree(tree, z, m.now, nil)
 	m.sessions.setImported(newImportedSessions(source.sourceZxid, first, source.ids))
 	for from := range s.Sessions.All(0) {
 		o := first + from.Owner - source.first

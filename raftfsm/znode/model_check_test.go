@@ -97,7 +97,7 @@ func TestMachineAgreesWithNaiveModel(t *testing.T) {
 		var past []*Txn
 		// The real limit on outcomes is too high to reach here. The small values force trimming, and the largest exceeds the
 		// number that one transaction expires.
-		most := rapid.SampledFrom([]int{5, 12, 40}).Draw(t, "kept at most")
+		most := rapid.SampledFrom([]int{2, 5, 12, 40}).Draw(t, "kept at most")
 		begin := []*Txn{
 			{Ops: []Op{OpenSessionOp(key("ann"), 1000)}}, {Ops: []Op{OpenSessionOp(key("bob"), 1000)}},
 			{Ops: []Op{create("/a"), create("/a/b"), create("/a!")}},
@@ -126,7 +126,7 @@ func TestMachineAgreesWithNaiveModel(t *testing.T) {
 				past = append(past, txn)
 			}
 			for _, m := range []*Machine{m, second} {
-				m.outcomes.trim(most, math.MaxInt)
+				m.outcomes.trim(most, math.MaxInt, func(o outcome) { m.keepKey(o, m.time) })
 			}
 			model.trimOutcomes(most)
 			switch rapid.IntRange(0, 9).Draw(t, "look") {
@@ -158,7 +158,7 @@ func TestMachineAgreesWithNaiveModel(t *testing.T) {
 	}
 	coverage.check(t, property, 5, "ok", "session_expired", "no_node", "node_exists", "bad_version", "no_children_for_ephemerals", "no_watch", "not_empty", "stale_term", "session_used",
 		"open_session", "close_session", "add_watch", "remove_watch", "notifications", "ephemerals deleted with their session",
-		"idempotency_mismatch", "replayed", "replayed refusal", "tree deleted", "container", "persistent_with_ttl",
+		"idempotency_mismatch", "outcome_unknown", "replayed", "replayed refusal", "tree deleted", "container", "persistent_with_ttl",
 		"persistent_sequential_with_ttl", "ephemeral", "ephemeral_sequential", "get", "children", "exists", "check_session", "raise", "reap",
 		"no_auth", "set_acl", "loaded 1", "loaded 2", "loaded 3", "loaded 4", "loaded 5")
 }

@@ -60,14 +60,24 @@ func (t *naiveModel) isSessionAlive(owner int64) bool {
 	return false
 }
 
+// wasEvicted reports whether a key's outcome was trimmed, and the second in which it expires has not ended.
+func (t *naiveModel) wasEvicted(key [16]byte) bool {
+	return slices.ContainsFunc(t.evicted, func(o modelOutcome) bool { return o.key == key && t.now <= (o.due+999)/1000*1000 })
+}
+
+// refuseAtOnce returns the response to a transaction that is rejected because of its key.
+func (t *naiveModel) refuseAtOnce(txn *Txn, code string) modelResponse {
+	a := modelResponse{code: code, zxid: t.zxid, ops: []modelResult{{code: code, at: txn.Ops[0].Path.String()}}}
+	for len(a.ops) < len(txn.Ops) {
+		a.ops = append(a.ops, modelResult{code: "rolled_back"})
+	}
+	return a
+}
+
 // replayResponse returns the response to a transaction that reuses the outcome's key.
 func (o *modelOutcome) replayResponse(t *naiveModel, txn *Txn) modelResponse {
 	if o.requestText != requestText(txn) {
-		a := modelResponse{code: "idempotency_mismatch", zxid: t.zxid, ops: []modelResult{{code: "idempotency_mismatch", at: txn.Ops[0].Path.String()}}}
-		for len(a.ops) < len(txn.Ops) {
-			a.ops = append(a.ops, modelResult{code: "rolled_back"})
-		}
-		return a
+		return t.refuseAtOnce(txn, "idempotency_mismatch")
 	}
 	for i, op := range txn.Ops {
 		if _, exists := t.nodes[op.Path.String()]; exists && (op.Kind == Get || op.Kind == Children || op.Kind == Exists) && !t.may(op.Path.String(), "r") {
@@ -140,5 +150,11 @@ func (t *naiveModel) keep(txn *Txn, a modelResponse) {
 	}
 }
 
-// trimOutcomes keeps only the newest n outcomes.
-func (t *naiveModel) trimOutcomes(n int) { t.outcomes = t.outcomes[max(0, len(t.outcomes)-n):] }
+// trimOutcomes keeps only the newest n outcomes. The newest rules remember the others, unless they have expired.
+func (t *naiveModel) trimOutcomes(n int) {
+	for ; len(t.outcomes) > n; t.outcomes = t.outcomes[1:] {
+		if o := t.outcomes[0]; t.newestRules && o.due >= t.time {
+			t.evicted = append(t.evicted, o)
+		}
+	}
+}

@@ -68,7 +68,7 @@ func (t *outcomeTable) view() Outcomes {
 	if t.count == 0 {
 		return Outcomes{}
 	}
-	return Outcomes{byClient: mapOf(t.published).Copy(), outcomeTotals: t.outcomeTotals}
+	return Outcomes{byClient: mapOf(t.published).Copy(), heaviest: t.byWeight.first().weight(), outcomeTotals: t.outcomeTotals}
 }
 
 // find returns the most recent outcome that is stored under key.
@@ -92,31 +92,33 @@ func (t *outcomeTable) store(client clientKey, one outcome) {
 	t.noteChange(q)
 }
 
-// dropOldest evicts the oldest outcome of q.
+// dropOldest evicts the oldest outcome of q, and returns it.
 //
 // If that uncovers an earlier outcome with the same key in another queue, the index does not lead to it, although a
 // rebuilt index would. That makes no difference, because a key is stored again only after its outcome has expired.
-func (t *outcomeTable) dropOldest(q *liveQueue) {
+func (t *outcomeTable) dropOldest(q *liveQueue) outcome {
 	t.add(&q.outcomeQueue, -1)
 	head := q.head()
-	if key := q.pop().key; t.byKey[key] == head { // Otherwise the key was stored again later.
-		delete(t.byKey, key)
+	one := q.pop()
+	if t.byKey[one.key] == head { // Otherwise the key was stored again later.
+		delete(t.byKey, one.key)
 	}
 	if q.count > 0 {
 		t.noteChange(q)
-		return
+		return one
 	}
 	delete(t.queues, q.client)
 	t.published.Delete(q.client)
 	t.byExpiry.remove(q)
 	t.byWeight.remove(q)
+	return one
 }
 
 // trim evicts the oldest outcomes of the heaviest clients until both limits are met. Of n clients, one that has at most
-// 1/n of each limit is therefore safe from the others.
-func (t *outcomeTable) trim(count, bytes int) {
+// 1/n of each limit is therefore safe from the others. trim calls evicted for each outcome.
+func (t *outcomeTable) trim(count, bytes int, evicted func(outcome)) {
 	for t.count > 0 && (t.count > count || t.bytes+(len(t.queues)-1)*outcomeQueueOverhead > bytes) {
-		t.dropOldest(t.byWeight.first())
+		evicted(t.dropOldest(t.byWeight.first()))
 	}
 }
 

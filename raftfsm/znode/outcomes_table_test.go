@@ -87,9 +87,9 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 						t.Fatalf("the retry of order %d after another client's flood was applied again, want a replay", i)
 					}
 				}
-				newest, oldest := r.onceAs(pair.flood(299), "flood 299", op).Replayed, r.onceAs(pair.flood(0), "flood 0", op).Replayed
-				if !newest || oldest {
-					t.Errorf("Replayed = %t for the flood's newest write and %t for its oldest, want true and false", newest, oldest)
+				newest, oldest := r.onceAs(pair.flood(299), "flood 299", op), r.onceAs(pair.flood(0), "flood 0", op)
+				if !newest.Replayed || oldest.Code != OutcomeEvicted {
+					t.Errorf("Replayed = %t for the flood's newest write, and its oldest = %s, want true and outcome_unknown", newest.Replayed, oldest.Code)
 				}
 			})
 		}
@@ -194,7 +194,7 @@ func TestTheOutcomeTableMatchesANaiveModel(t *testing.T) {
 			case step < 9:
 				count := len(list) - rapid.IntRange(0, min(3, len(list))).Draw(t, "excess")
 				size := rapid.SampledFrom([]int{1500, 70_000, MaxOutcomeBytes}).Draw(t, "limit")
-				table.trim(count, size)
+				table.trim(count, size, func(outcome) {})
 				list = trimList(list, count, size)
 			default:
 				table = newOutcomeTable(new(table.view()))

@@ -281,6 +281,9 @@ func (g *txnGenerator) candidate() *Txn {
 	if g.rng.IntN(6) == 0 {
 		g.counter++
 		txn.Once = NewOnce(fmt.Sprint(g.counter), txn)
+		if g.counter%4 == 0 {
+			txn.Once.FormerKey = HashKey(fmt.Sprint("former ", g.counter))
+		}
 	}
 	return txn
 }

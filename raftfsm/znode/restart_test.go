@@ -120,10 +120,11 @@ func (r *restartRun) step() {
 // restore restores the backup. As in a cluster, one machine uses it directly, and the other decodes it from the log.
 func (r *restartRun) restore() {
 	restore := pick(r.rng, (*Machine).Restore, (*Machine).RestoreWithAccess, (*Machine).RestoreReturningPolicies)
-	backup := decode(r, r.backup).Plain()
+	backup := decode(r, r.backup).PlainWithKeys()
 	restore(r.machine, backup)
 	restore(r.restarted, decode(r, encode(r, backup)))
 	r.note("a restore", true)
+	r.note("a restore that keeps keys", r.machine.evictedKeys.Len() > 0)
 }
 
 func (r *restartRun) apply(txn *Txn) {
@@ -142,7 +143,7 @@ func (r *restartRun) apply(txn *Txn) {
 
 func describeResult(r *Result) string {
 	var b strings.Builder
-	fmt.Fprintln(&b, r.Code, r.Failed, r.Zxid, r.Session, r.SessionOver, r.Replayed, r.Gone)
+	fmt.Fprintln(&b, r.Code, r.Failed, r.Zxid, r.Session, r.SessionOver, r.Replayed, r.Gone, r.EarlierClaim)
 	for i := range r.Ops {
 		op := &r.Ops[i]
 		fmt.Fprintln(&b, op.Code, op.Path, op.Denial, op.Created, op.Deleted, op.Loaded, op.Limit, op.Session, op.Seal)
@@ -168,6 +169,8 @@ func (r *restartRun) noteCoverage(txn *Txn, result *Result, before, after *State
 	r.note("an eviction of surplus versions", after.Settings.SurplusBytes > 0 && after.Versions.surplus < before.Versions.surplus)
 	r.note("a denial", result.Code == NoAuth)
 	r.note("a replayed outcome", result.Replayed)
+	r.note("a retry after an eviction", result.Code == OutcomeEvicted)
+	r.note("an expiry of evicted keys", after.EvictedKeys.Len() < before.EvictedKeys.Len())
 	// During a write, a pool that did not hold the znode can shrink only through eviction.
 	for p := range numPools {
 		evicted := false

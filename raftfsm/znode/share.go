@@ -99,9 +99,9 @@ func addressKey(address string) clientKey { return clientKey(xxhash.Sum64String(
 
 // clientOf returns the client that sent a transaction. A member that has not caught up forwards transactions without an
 // author, but adds the caller's identities if an ACL or a policy requires them.
-func (m *Machine) clientOf(txn *Txn) clientKey {
+func clientOf(txn *Txn, rules Rules) clientKey {
 	switch author := txn.Author; {
-	case m.rules < Version9Rules:
+	case rules < Version9Rules:
 		return noClient
 	case author.User() != "" && !author.Unverified():
 		return userKey(author.User())

@@ -89,14 +89,14 @@ func (w *Watch) size() int64 { return int64(watchOverhead + len(w.Path.String())
 
 // Size returns the size of the state in bytes, which Settings.QuotaBytes limits.
 //
-// It excludes the recent events, the stored outcomes and the tombstones. They have fixed limits of their own, and
+// It excludes the recent events, the stored outcomes, the evicted keys and the tombstones. They have limits of their own, and
 // deletes add to them, so counting them could leave a full state that no clean-up would shrink.
 func (s *State) Size() int64 { return s.LiveBytes() + s.Versions.Bytes() }
 
 // Footprint estimates the memory of the state, including its buffers. replaced is a running total of the memory that
 // transactions have replaced, so its difference between two states of one machine is the part that they do not share.
 func (s *State) Footprint() (size, replaced int64) {
-	return s.Size() + int64(s.Events.Bytes()+s.Outcomes.Bytes()), s.replaced
+	return s.Size() + int64(s.Events.Bytes()+s.Outcomes.Bytes()+s.EvictedKeys.count*keyRecordBytes), s.replaced
 }
 
 // changeOverhead estimates the memory that a change replaces in addition to a path and its data: a znode, an event, and a
@@ -258,7 +258,7 @@ func exceeded(l Limit, p Path) OpResult { return OpResult{Code: QuotaExceeded, P
 var ErrStateTooLarge = errors.New("the backup exceeds the size limit of the state")
 
 // maxBufferBytes is an upper bound on the encoded size of the parts of a state that do not count towards its size.
-const maxBufferBytes = MaxEventBufferBytes + MaxLargeRecordBytes + MaxOutcomeBytes + 16<<20
+const maxBufferBytes = MaxEventBufferBytes + MaxLargeRecordBytes + MaxOutcomeBytes + maxKeyChunks*keyChunkRecords*keyRecordBytes + 16<<20
 
 // maxBackupSize returns the size of the largest tree that may be restored. It includes the reserve, so that a backup of
 // a full tree can be restored.

@@ -48,7 +48,7 @@ func (m *Machine) CorrectTime(to int64) {
 func (m *Machine) setTimeBack(now int64) {
 	limit := func(t int64) int64 { return min(t, now) }
 	m.redateExpiringZnodes(limit)
-	m.redateOutcomes(limit)
+	m.redateOutcomes(limit, now)
 	m.redateSessions(now, limit)
 	m.limitTokenUses(now)
 	m.versions.noteSetback(setback{Moment: Moment{m.zxid, now}}, m.rules)
@@ -73,7 +73,7 @@ func (m *Machine) leapTo(now int64) {
 			m.versions.noteSetback(setback{Moment{m.zxid, now}, now - behindAt}, m.rules)
 			m.setBackBy = max(m.setBackBy-leap, 0)
 		}
-		m.redateOutcomes(postpone)
+		m.redateOutcomes(postpone, now)
 		m.redateSessions(now, postpone)
 	}
 	if m.rules < SleepRules || now >= m.timeCeiling-MaxTimeLead {
@@ -118,9 +118,10 @@ func (m *Machine) redateExpiringZnodes(redate func(int64) int64) {
 	}
 }
 
-// redateOutcomes replaces the times from which the outcomes expire. It drops an outcome whose key was used again, which
-// must not come back to life; see outcomeTable.dropOldest.
-func (m *Machine) redateOutcomes(redate func(int64) int64) {
+// redateOutcomes replaces the times from which the outcomes and the evicted keys expire, for a state whose time becomes now. It
+// drops an outcome whose key was used again, which must not come back to life; see outcomeTable.dropOldest.
+func (m *Machine) redateOutcomes(redate func(int64) int64, now int64) {
+	m.evictedKeys.redate(redate)
 	stored := m.outcomes.view()
 	newest := newOutcomeTable(&stored).byKey // Unlike the machine's index, this one does not depend on restarts.
 	m.outcomes = newOutcomeTable(&Outcomes{})
@@ -132,7 +133,7 @@ func (m *Machine) redateOutcomes(redate func(int64) int64) {
 			}
 		}
 	}
-	m.outcomes.trim(m.retention.outcomes, m.retention.outcomeBytes) // A later time can have a longer encoding.
+	m.trimOutcomes(now) // A later time can have a longer encoding.
 }
 
 // redateSessions replaces the times at which sessions ended or began to wait for a login. None stays opened after now.
