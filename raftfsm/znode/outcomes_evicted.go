@@ -42,7 +42,7 @@ func (s Settings) EvictedKeyLimit() int {
 
 // AdmitsKeyedWrite reports whether the client of txn may add an outcome. It calls now only if the limit may be reached.
 // At the EvictedKeyLimit, a client must wait if it has at least half as much of a well-filled table of outcomes as the
-// heaviest. The others continue within a reserve.
+// heaviest. The others continue within a reserve, and any client may use half of that to release its locks.
 //
 // The limit only protects memory and need not be exact, so it is checked before the proposal. That keeps a flood out of the log,
 // and lets a pipeline stop before the first write that has to wait.
@@ -56,10 +56,17 @@ func (s *State) AdmitsKeyedWrite(txn *Txn, now func() time.Time) bool {
 		return true
 	case count >= limit+EvictedKeyReserve:
 		return false
+	case count < limit+EvictedKeyReserve/2 && txn.Ops[0].releases():
+		return true
 	}
 	o := &s.Outcomes
 	isWellFilled := o.count > MaxOutcomes/2 || o.bytes > MaxOutcomeBytes/2
 	return !isWellFilled || 2*o.queue(clientOf(txn, s.Rules)).weight() < o.heaviest
+}
+
+// releases reports whether op has the form in which a session, a lock or a claim is given up.
+func (op *Op) releases() bool {
+	return op.Kind == CloseSession || op.Kind == Delete && len(op.If) == 1 && op.If[0].Version == AnyVersion
 }
 
 // EvictedKeys holds the hashes of the keys whose outcomes were evicted early, in the order of their eviction. A copy of the

@@ -194,7 +194,7 @@ func TestTheEvictedKeyTableMatchesAMap(t *testing.T) {
 }
 
 // At the limit of evicted keys, only a client with a large share of the outcomes must wait, until the oldest keys expire or the
-// reserve is used up too.
+// reserve is used up too. It can still release its locks.
 func TestOnlyTheHeaviestClientsWaitAtTheLimitOfEvictedKeys(t *testing.T) {
 	const due = 2_000_000
 	stateWith := func(keys int, outcomes map[string]int) *State {
@@ -213,19 +213,24 @@ func TestOnlyTheHeaviestClientsWaitAtTheLimitOfEvictedKeys(t *testing.T) {
 		now      int64
 		admitted string
 	}{
-		{"below the limit", MinEvictedKeyLimit - 1, flooded, due, "[busy second quiet new]"},
-		{"at the limit", MinEvictedKeyLimit, flooded, due, "[quiet new]"},
-		{"after an expiry", MinEvictedKeyLimit, flooded, due + 1, "[busy second quiet new]"},
-		{"after a restore", MinEvictedKeyLimit, map[string]int{"quiet": 1}, due, "[busy second quiet new]"},
+		{"below the limit", MinEvictedKeyLimit - 1, flooded, due, "[busy second quiet new release]"},
+		{"at the limit", MinEvictedKeyLimit, flooded, due, "[quiet new release]"},
+		{"after an expiry", MinEvictedKeyLimit, flooded, due + 1, "[busy second quiet new release]"},
+		{"after a restore", MinEvictedKeyLimit, map[string]int{"quiet": 1}, due, "[busy second quiet new release]"},
+		{"with half of the reserve", MinEvictedKeyLimit + EvictedKeyReserve/2, flooded, due, "[quiet new]"},
 		{"without a reserve", MinEvictedKeyLimit + EvictedKeyReserve, flooded, due, "[]"},
 	} {
 		s := stateWith(test.keys, test.outcomes)
 		var admitted []string
-		for _, user := range []string{"busy", "second", "quiet", "new"} {
-			if s.AdmitsKeyedWrite(&Txn{Author: verifiedAuthor(user)}, func() time.Time { return time.UnixMilli(test.now) }) {
-				admitted = append(admitted, user)
+		admit := func(name, user string, op Op) {
+			if s.AdmitsKeyedWrite(&Txn{Ops: []Op{op}, Author: verifiedAuthor(user)}, func() time.Time { return time.UnixMilli(test.now) }) {
+				admitted = append(admitted, name)
 			}
 		}
+		for _, user := range []string{"busy", "second", "quiet", "new"} {
+			admit(user, user, remove("/a"))
+		}
+		admit("release", "busy", remove("/lock/entry", exactly(AnyVersion, 7)))
 		if got := fmt.Sprint(admitted); got != test.admitted {
 			t.Errorf("%s: the admitted clients are %s, want %s", test.name, got, test.admitted)
 		}
@@ -295,7 +300,7 @@ func TestAFloodOfKeysStaysWithinItsMemory(t *testing.T) {
 	}
 }
 
-// BenchmarkEvictedKeys measures what the keys add to a write that evicts an outcome, while they grow to the given number.
+// BenchmarkEvictedKeys measures the time that the keys add to a write that evicts an outcome, while they grow to the given number.
 func BenchmarkEvictedKeys(b *testing.B) {
 	for _, keys := range []int{1 << 20, 16 << 20} {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
