@@ -3,13 +3,18 @@ package ui
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
+	"holt/httpapi/wire"
 	"holt/tests/tier"
 )
 
 // typedDocument has only values that would be read differently without their recorded types.
 const typedDocument = `{"admins":{},"none":null,"pin":"1234","ratio":3.0}`
+
+// declaredTypes lists the keys to which typedDocument gives a type.
+const declaredTypes = "pin string, ratio number"
 
 func TestDuplicateMoveAndImportKeepValueTypes(t *testing.T) {
 	t.Parallel()
@@ -24,6 +29,7 @@ func TestDuplicateMoveAndImportKeepValueTypes(t *testing.T) {
 		d.Click("button", step.action)
 		p.See("to /app/"+step.name, step.name+" persistent")
 		s.wantDocument("/app/"+step.name, typedDocument)
+		s.wantTypes("/app/"+step.name, declaredTypes)
 	}
 
 	moreAction(p, "Export")
@@ -39,6 +45,7 @@ func TestDuplicateMoveAndImportKeepValueTypes(t *testing.T) {
 	d.Click("button", "Import")
 	p.See("3 created, 1 changed")
 	s.wantDocument("/app/c", typedDocument)
+	s.wantTypes("/app/c", declaredTypes)
 }
 
 // The "More actions" menu stays open and usable when another client gives the displayed directory a value of its own.
@@ -68,6 +75,7 @@ func TestRecreatedZnodesKeepTheirValueTypes(t *testing.T) {
 	p.Click("button", "Create it again")
 	p.NotSee("This znode was deleted")
 	s.wantDocument("/app/a", typedDocument)
+	s.wantTypes("/app/a", declaredTypes)
 
 	p.Within("group", "Actions").Click("button", "Delete")
 	p.Within("dialog", "Delete a znode").Click("button", "Delete")
@@ -75,6 +83,7 @@ func TestRecreatedZnodesKeepTheirValueTypes(t *testing.T) {
 	p.Click("button", "Undo")
 	p.See("1 znode restored")
 	s.wantDocument("/app/a", typedDocument)
+	s.wantTypes("/app/a", declaredTypes)
 }
 
 // The Compare view tells the string "1234" from the number, copies the type, and undoes the copy. The history shows the
@@ -86,21 +95,23 @@ func TestAComparisonCopiesATypeAndUndoesThat(t *testing.T) {
 	s.send("PUT", "/v1/documents?values=typed", `{"a":{"pin":"1234"},"b":{"pin":1234}}`)
 	p := chromium.Open(t, s.URL+"/ui/#/compare?a=/a&b=/b", Options{})
 	p.Click("button", "changed pin")
-	p.See("Recorded type string none")
+	p.See("Type string number")
 	p.Click("button", "Copy to B: pin")
 	p.See("/b/pin changed.")
 	s.wantDocument("/b", `{"pin":"1234"}`)
+	s.wantTypes("/b", "pin string")
 	p.Click("button", "Undo")
 	p.See("Undone.")
 	s.wantDocument("/b", `{"pin":1234}`)
+	s.wantTypes("/b", "pin number")
 	p.Go(s.URL + "/ui/#/tree/b/pin?tab=history")
 	p.See("1234 string → 1234 number")
 	p.Click("button", "Diff at zxid 3")
 	p.See("Its type changes from string to number.")
 }
 
-// An edit that fits a value's type is saved at once, and one that would change the type needs confirmation. The
-// history, the preview of an undo and the znode's view show the types.
+// An edit that fits a value's type is saved at once, and one that would change the type needs confirmation. Text that
+// does not spell the type of its key is not saved. The history, the preview of an undo and the znode's view show the types.
 func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
@@ -119,7 +130,11 @@ func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	checkAppearance(p, "a change of the type")
 	p.Click("button", "Save as a string")
 	p.See(`blank "5"`)
-	edit("debug", "auto", "this changes the type from boolean to string.")
+	typeValue(p, "/app/a/debug", "auto")
+	p.See("This key takes only a boolean")
+	p.Press("Enter")
+	p.See("Not saved. This key takes only a boolean")
+	p.Press("Enter")
 	p.Press("Escape")
 	edit("none", "7", "this changes the type from null to number.")
 	p.Press("Enter")
@@ -142,8 +157,60 @@ func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	p.See("Type: boolean.")
 	p.Click("button", "Edit")
 	p.Fill("Data of /app/a/debug", "auto")
+	p.See("This key takes only a boolean")
 	p.Press("Control+s")
-	p.Within("dialog", "Save changes?").See("this changes the type from boolean to string.", "Save anyway")
+	d := p.Within("dialog", "Save changes?")
+	d.See("This key takes only a boolean")
+	d.Click("button", "Remove the type and save")
+	p.See("Saved: version 1")
+	s.wantTypes("/app/a", "pin string, ratio number")
+}
+
+// wantTypes checks which children of a znode have a type, and which type.
+func (s site) wantTypes(path, want string) {
+	s.t.Helper()
+	var listing wire.ChildrenWith
+	if err := json.Unmarshal([]byte(s.send("GET", "/v1/children"+path+"?include=type", "")), &listing); err != nil {
+		s.t.Fatal(err)
+	}
+	var got []string
+	for _, child := range listing.Children {
+		if child.Declared {
+			got = append(got, child.Name+" "+child.Type)
+		}
+	}
+	if strings.Join(got, ", ") != want {
+		s.t.Errorf("the keys of %s with a type are %q, want %s", path, got, want)
+	}
+}
+
+func TestATypeIsChangedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.send("PUT", "/v1/documents/app/a", `{"limit":5}`)
+	s.send("PUT", "/v1/znodes/app/a/port", "80")
+	p := s.open("/app/a", Options{})
+	awaitTable(p, "limit 5", "port 80")
+	typeValue(p, "/app/a/limit", "none")
+	p.Press("Enter")
+	p.Click("button", "Remove the type and save")
+	p.See("/app/a/limit saved.")
+	s.wantTypes("/app/a", "")
+	p.Click("button", "Undo")
+	p.See("Undone.")
+	s.wantTypes("/app/a", "limit number")
+
+	p.Go(s.URL + "/ui/#/tree/app/a/port")
+	p.See("No type, and read as: number.")
+	moreAction(p, "Change the type")
+	d := p.Within("dialog", "Change the type")
+	d.Choose("Type", "boolean")
+	d.See("The present value does not spell that type.")
+	d.Choose("Type", "string")
+	checkAppearance(p, "the dialog for the type")
+	d.Click("button", "Change")
+	p.See("Type: string.")
+	s.wantDocument("/app/a", `{"limit":5,"port":"80"}`)
 }
 
 func TestTheUIInfersTheSameValueTypesAsTheServer(t *testing.T) {

@@ -10,6 +10,7 @@ import { toDraft } from "../widgets/data/gzip.js"
 import { hexLines } from "../widgets/data/hex.js"
 import { jsonFormat, jsonErrors } from "../widgets/data/json.js"
 import { visible } from "../connection/path.js"
+import { describeType } from "../connection/subtree.js"
 import { problemBox } from "../connection/problems.js"
 import { count, size, duration } from "../widgets/format.js"
 
@@ -46,7 +47,7 @@ function formatted(texts) {
  * @type {Record<string, [string, (z: TreeLine) => any]>} */
 const attributes = {
   mode: ["Mode", (z) => z.mode.replaceAll("_", " ")], ttl: ["TTL", (z) => z.ttl_ms ? duration(z.ttl_ms) : "none"], counter: ["Children ever created", (z) => count(z.created)],
-  type: ["Recorded type", (z) => z.stat?.type || "none"],
+  type: ["Type", describeType],
   acl: ["ACL", (z) => h("ul", null, (z.acl || []).map((e) => h("li", { title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(identityLabel(e))), ` ${e.perms}`)))],
 }
 

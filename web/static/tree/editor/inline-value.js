@@ -3,7 +3,7 @@
 import { etagOf } from "../../connection/api.js"
 import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem, errorMessage, retryMessage } from "../../connection/problems.js"
-import { describeTypeChange, planEdit, typeOf, typeToRecord, withType, writeValue } from "../../connection/types.js"
+import { describeTypeChange, hasType, planEdit, typeOf, typeToRecord, withType, writeValue } from "../../connection/types.js"
 import { isLiteral, preview } from "../../widgets/data/preview.js"
 import { check, detect, kinds } from "../../widgets/data/viewers.js"
 import { openDialog } from "../../widgets/dialog.js"
@@ -122,6 +122,10 @@ export class InlineValue {
     if (!value) return
     const note = h("p", { class: "error", role: "alert" })
     const field = input(value.text, { "aria-label": `Value of ${visiblePath(this.path)}`, autocapitalize: "off", enterkeyhint: "done" })
+    field.addEventListener("input", () => {
+      const { value: base } = plan
+      if (base && hasType(base) && sameVersion(base, this.current ?? undefined)) fill(note, planEdit(base, field.value + (this.editing?.ending ?? "")).mistake)
+    })
     field.addEventListener("paste", (e) => {
       if (!/[\r\n]/.test(e.clipboardData?.getData("text").trimEnd() || "")) return
       e.preventDefault()
@@ -129,7 +133,7 @@ export class InlineValue {
     })
     const row = h("div", { class: "row" },
       field,
-      h("small", null, typeOf(current)),
+      h("small", null, hasType(current) ? "" : "read as ", typeOf(current)),
       iconButton("check", "Save", () => this.save()),
       iconButton("close", "Cancel", () => this.close()))
     row.addEventListener("keydown", (e) => {
@@ -182,8 +186,8 @@ export class InlineValue {
     }))
   }
 
-  /** @param {boolean} [keepString] whether a string stays one, although its new text looks like another type */
-  async save(keepString) {
+  /** @param {boolean} [override] see planEdit */
+  async save(override) {
     const edit = this.editing
     if (!edit || edit.busy) return
     if (!this.dirty()) return this.close()
@@ -191,21 +195,22 @@ export class InlineValue {
     if (!plan.wasShown()) return // The note has only just shown the version that would be replaced.
     try {
       await act({ signal: closing.signal, onRetry: (problem) => fill(note, retryMessage(problem)) },
-        (action) => this.saveEdit(action, edit, keepString))
+        (action) => this.saveEdit(action, edit, override))
     } catch (err) {
       if (this.editing === edit) fill(note, errorMessage(err))
       else this.app.shell.showError(err)
     }
   }
 
-  /** @param {Action} action @param {Edit} edit @param {boolean} [keepString] */
-  async saveEdit(action, edit, keepString) {
+  /** @param {Action} action @param {Edit} edit @param {boolean} [override] */
+  async saveEdit(action, edit, override) {
     const base = edit.plan.take()
     const data = edit.field.value + edit.ending
-    const change = planEdit(base, data, keepString)
+    const change = planEdit(base, data, override)
+    if (change.mistake) return void fill(edit.note, `Not saved. ${change.mistake} `, button("Remove the type and save", () => this.save(true)))
     const warnings = [describeTypeChange(change), likelyMistake(edit.original, edit.field.value)].filter(Boolean)
     const warned = JSON.stringify([data, warnings])
-    if (warnings.length && edit.warned !== warned && !keepString) {
+    if (warnings.length && edit.warned !== warned && !override) {
       edit.warned = warned
       return void fill(edit.note,
         `Not saved: ${warnings.join(" Also, ")} Save again to store it as it is. `,
@@ -213,7 +218,7 @@ export class InlineValue {
     }
     const stat = { ...base.stat, data_length: new Blob([data]).size }
     /** @type {Znode} */
-    const next = { ...base, data, encoding: "utf8", type: change.to, stat }
+    const next = { ...base, data, encoding: "utf8", type: change.to, declared: hasType(base) && !change.record, stat }
     edit.busy = edit.field.readOnly = true
     try {
       if (!(await this.confirm("Save", ["from ", preview(base), " to ", preview(next)]))) return
@@ -233,8 +238,8 @@ export class InlineValue {
     try {
       const stat = await writeValue(app.api, action, path, etagOf(base), next.data || "", record)
       this.show({ ...next, stat }, base.epoch)
-      const type = record && typeToRecord(base)
-      const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, type, version: stat.version, czxid: stat.czxid }]
+      const type = hasType(base) ? { type: typeOf(base), declared: true } : { type: record && typeToRecord(base) }
+      const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, ...type, version: stat.version, czxid: stat.czxid }]
       this.lastSave?.toast?.close() // its undo can no longer succeed
       this.lastSave = { trees: [], ops, zxid: stat.mzxid, at: Date.now(), undone: () => { this.lastSave = null } }
       offerUndo(app, this.lastSave, `${visiblePath(path)} saved.`)

@@ -30,12 +30,12 @@ export class DataPanel {
     if (value.editing || (key === this.renderKey && bytes === this.bytes)) return
     this.renderKey = key
     this.bytes = bytes
-    const hasType = !!znode.type && (data_length > 0 || znode.type !== "string")
+    const showsType = !!znode.type && (data_length > 0 || znode.type !== "string")
     fill(this.summary,
       `Version ${count(version)}`,
       mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)],
       lastAuthor(this.app, znode),
-      hasType ? `. Type: ${znode.type}.` : !data_length && !num_children && ". No data.")
+      znode.declared ? `. Type: ${znode.type}.` : showsType ? `. No type, and read as: ${znode.type}.` : !data_length && !num_children && ". No data.")
     const focused = value.element.contains(document.activeElement)
     value.render()
     fill(this.element, this.summary, this.content(data_length, editsInPlace))

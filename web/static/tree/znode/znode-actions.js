@@ -18,6 +18,9 @@ export const exportSelection = (app, paths) => import("../actions/import-export.
 /** Loads and opens the import dialog. @param {App} app @param {string} path */
 export const importDialog = (app, path) => import("../actions/import-export.js").then((m) => m.importDialog(app, path), app.shell.showError)
 
+/** Loads and opens the dialog for the type. @param {App} app @param {string} path */
+const typeDialog = (app, path) => import("../actions/type.js").then((m) => m.typeDialog(app, path)).catch(app.shell.showError)
+
 /** Describes the action that each permission allows. */
 const permissionActions = Object.entries({ w: "edit its data", c: "create children", d: "delete children", a: "edit its ACL" })
 
@@ -53,6 +56,7 @@ export function znodeActions(app, path, { exists, ephemeral, directory, coordina
   const remove = () => deleteDialog(app, [path])
   const items = () => [
     ...[editData, editSubtree].filter((action) => action !== primary),
+    editData && { label: "Change the type…", run: () => typeDialog(app, path) },
     movable && { label: "Move", run: () => moveDialog(app, path) },
     movable && { label: "Duplicate", run: () => duplicateDialog(app, path) },
     movable && !mayWrite && { label: "Delete", run: remove },
