@@ -23,7 +23,7 @@ printed=''
 while true; do
 	# A service without a znode has no instances. Status 304 means that nothing has changed.
 	if holt_allow no_node read_listing && [ "$code" != 304 ]; then
-		addresses=$(field '[.children[]?.data] | unique')
+		addresses=$(field '[.children[]? | select(.auxiliary | not).data] | unique')
 		[ "$addresses" = "$printed" ] || printf '%s\n' "$addresses"
 		printed=$addresses
 	fi

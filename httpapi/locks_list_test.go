@@ -235,7 +235,7 @@ func TestTheLockListRevealsNothingAboutAnotherTeam(t *testing.T) {
 
 func TestTheLockListOmitsDataThatTheCallerMayNotRead(t *testing.T) {
 	s := start(t)
-	s.do("PUT /v1/znodes/l").is(201)
+	s.do("PUT /v1/znodes/l?acl=world:anyone:cdr").is(201)
 	s.do("POST /v1/locks/l?acl=auth::cdrwa" + as(s.open()) + basic("ann") + "\n\n" + secretMarker).is(200)
 	for user, want := range map[string]string{"ann": secretMarker, "bob": ""} {
 		if got := read[wire.Locks](s.do("GET /v1/locks?all=true" + basic(user)).is(200)).Locks[0].Holders[0].Data; got != want {

@@ -6,6 +6,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
 )
 
 // A document write gives no value more readers than it has, or than the write asks for.
@@ -26,7 +27,7 @@ func TestANewKeyGetsTheACLOfItsMapping(t *testing.T) {
 	}{
 		{"a closed document", "", []string{"", "a", "b"}, 403},
 		{"one key shares the ACL", "", []string{"", "a"}, 403},
-		{"the ACL guards only the names", "", []string{""}, 200},
+		{"only open keys", "", []string{""}, 403},
 		{"one closed key", "", []string{"a"}, 200},
 		{"an explicit open ACL", "?acl=world:anyone:cdrwa", []string{"", "a", "b"}, 200},
 	} {
@@ -44,6 +45,82 @@ func TestANewKeyGetsTheACLOfItsMapping(t *testing.T) {
 				s.do("PUT /v1/znodes"+path+basic("bob")).inCase("%s", c.name).is(c.status)
 			}
 		}
+	}
+}
+
+func TestAMappingThatGuardsOnlyItsNamesPassesOnNoACL(t *testing.T) {
+	for _, guard := range []modelGrants{{"ann": allRights, anonymousKey: "r"}, {"ann": "cdr"}} {
+		for child, status := range map[string]int{"PUT /v1/znodes/app/a": 200, "POST /v1/locks/app/a": 403} {
+			s := start(t, withSuperuser)
+			s.do("PUT /v1/znodes/app").is(201)
+			s.do(child + "\nHolt-Session: " + s.open().ID)
+			s.grant("/app", guard)
+			s.do(putApp + basic("ann") + "\n\nnew: 1").is(200)
+			s.do("PUT /v1/znodes/app/new"+basic("bob")+"\n\n2").inCase("%v after %s", guard, child).is(status)
+		}
+	}
+}
+
+func TestADocumentFillsNoOpenZnodeThatALockHasCreated(t *testing.T) {
+	const nested = `{"db":{"main":{"password":"hush"}}}`
+	for _, c := range []struct {
+		name, before, query, document string
+		isOpen, refused               bool
+	}{
+		{name: "beside a key", before: "POST /v1/locks/app/deploy", document: nested},
+		{name: "on a key", before: "POST /v1/locks/app/db", document: `{"db":"hush"}`, refused: true},
+		{name: "below a key", before: "POST /v1/locks/app/db/migrate", document: `{"db":"hush"}`, refused: true},
+		{name: "on a section", before: "POST /v1/locks/app/db", document: nested, refused: true},
+		{name: "in a section", before: "POST /v1/locks/app/db/migrate", document: nested, refused: true},
+		{name: "in an inner section", before: "POST /v1/locks/app/db/main/migrate", document: nested, refused: true},
+		{name: "on the root", before: "POST /v1/locks/app", query: "?" + forAnn, document: nested, isOpen: true, refused: true},
+		{name: "below the root", before: "POST /v1/locks/app/deploy", query: "?" + forAnn, document: nested, isOpen: true, refused: true},
+		{name: "an open document", before: "POST /v1/locks/app/db/migrate", document: `{"db":{"a":1}}`, isOpen: true},
+		{name: "opened by the write", before: "POST /v1/locks/app/db/migrate", query: "?acl=world:anyone:cdrwa", document: `{"db":{"a":1}}`},
+		{name: "a section with an open key", before: "PUT /v1/znodes/app/db/host?parents=true", document: `{"db":{"a":1}}`},
+		{name: "a root that was created on purpose", before: "PUT /v1/znodes/app", query: "?" + forAnn, document: nested, isOpen: true},
+	} {
+		for _, method := range []string{"PUT", "PATCH"} {
+			s := start(t)
+			if !c.isOpen {
+				s.do("PUT /v1/znodes/app?" + forAnn + basic("ann")).is(201)
+			}
+			s.do(c.before + basic("ann") + "\nHolt-Session: " + s.open().ID)
+			request := putApp + c.query + basic("ann") + "\n\n" + c.document
+			if method == "PATCH" {
+				base := s.do("GET /v1/documents/app" + basic("ann")).is(200).body
+				request = "PATCH /v1/documents/app" + c.query + basic("ann") + withJSON(`{"base":`+base+`,"document":`+c.document+"}")
+			}
+			res := s.do(request).inCase("%s, %s", c.name, method)
+			if !c.refused && method == "PUT" {
+				res.is(200)
+			} else if c.refused && method == "PUT" && !strings.Contains(res.fails(400, wire.BadArguments).Detail, "'holt acl set") {
+				t.Errorf("%s: the refusal is %s, want it to name holt acl set", c.name, res.body)
+			}
+			s.wantHiddenFromBob("/app/db")
+			s.wantHiddenFromBob("/app/db/main/password")
+		}
+	}
+}
+
+func TestADocumentNoticesAnACLThatChangesDuringTheWrite(t *testing.T) {
+	onlyAnn, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
+	for _, c := range []struct {
+		name, query, document string
+		rival                 znode.Op
+		status                int
+	}{
+		{"its mapping is closed", "", "b: hush", znode.SetACLOp(znode.MustPath("/app"), onlyAnn), 200},
+		{"its key is opened", "?" + forAnn, "a: hush", znode.SetACLOp(znode.MustPath("/app/a"), acl.List{}), 400},
+	} {
+		withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
+			s.do(putApp + c.query + basic("ann") + "\n\na: old").is(200)
+			who, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+			s.beforeNextWrite(func() { s.Propose(t.Context(), &znode.Txn{Ops: []znode.Op{c.rival}, Who: who}) })
+			s.do(putApp+c.query+basic("ann")+"\n\n"+c.document).inCase("%s", c.name).is(c.status)
+			s.wantHiddenFromBob("/app/a")
+			s.wantHiddenFromBob("/app/b")
+		})
 	}
 }
 

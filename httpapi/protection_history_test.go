@@ -140,3 +140,14 @@ func TestReplacingAValueThatWasClosedLaterDoesNotOpenIt(t *testing.T) {
 		s.do("GET /v1/znodes/a" + basic("ann")).wantBody("hush")
 	}
 }
+
+func TestAValueThatWasWrittenOftenAndClosedLaterStaysHidden(t *testing.T) {
+	s := startWithHistory(t)
+	for range 50 {
+		s.do("PUT /v1/znodes/a\n\nhush")
+	}
+	for _, op := range []string{closeForAnn, `{"op":"set","path":"/a","data":"public"}`, `{"op":"set_acl","path":"/a","acl":[` + everyone + "]}"} {
+		s.do(txnAs(basic("ann"), op)).is(200)
+	}
+	s.wantHiddenFromBob("/a")
+}

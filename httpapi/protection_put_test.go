@@ -8,6 +8,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
 
@@ -257,21 +258,66 @@ func TestARefusedPutStaysRefusedUnderItsKey(t *testing.T) {
 	s.do("GET /v1/znodes/a" + basic("ann")).wantBody("old")
 }
 
-// The first line fails only if it shares a batch with the second. That depends on the scheduler, so the test tries until it does.
-func TestAPipelineKeepsItsOrderIfOnlySomeLinesLoseARace(t *testing.T) {
-	const attempts = 30
-	onlyAnn, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
-	first := wire.PipelineResult{Code: "ok"}
-	for i := 0; i < attempts && first.Code == "ok"; i++ {
-		withVirtualServer(t, nil, func(t *testing.T, s *virtualServer) {
-			rival := []znode.Op{{Kind: znode.Create, Path: znode.MustPath("/a"), ACL: onlyAnn}}
-			s.beforeNextWrite(func() { s.Propose(t.Context(), &znode.Txn{Ops: rival}) })
-			_, results := s.run(putForAnn+"\n"+`{"op":"put","path":"/a","data":"later"}`, strings.TrimPrefix(basic("ann"), "\n"))
-			first = results[0].PipelineResult
-			s.do("GET /v1/znodes/a" + basic("ann")).wantBody("later")
-		})
+func TestAPutChangesTheTTLOfItsZnode(t *testing.T) {
+	s := startWithHistory(t)
+	wantTTL := func(when string, want int64) {
+		t.Helper()
+		if got := s.state().Tree.Get(znode.MustPath("/a")); got.TTL() != want || got.Czxid() != 1 {
+			t.Errorf("%s, /a has the TTL %d and the czxid %d, want %d and 1", when, got.TTL(), got.Czxid(), want)
+		}
 	}
-	if first.Code != wire.NodeExists || !strings.Contains(first.Detail, "repeat the line") {
-		t.Errorf("the first line returned %+v, want node_exists and the advice to repeat it", first)
+	s.do("PUT /v1/znodes/a?ttl=1h").is(201)
+	if got := read[wire.Written](s.do("PUT /v1/znodes/a?ttl=2h").is(200)); !*got.ModeApplied {
+		t.Error("the put reports that its TTL was not applied")
+	}
+	s.do("PUT /v1/znodes/a").is(200)
+	wantTTL("after a put with a TTL and one without", 7_200_000)
+	s.do("POST /v1/revert/a?transaction=2").is(200)
+	wantTTL("after an undo", 3_600_000)
+	s.do("POST /v1/revert/a?to=2").is(200)
+	wantTTL("after a revert", 7_200_000)
+	for _, request := range []string{"PUT /v1/znodes/a?mode=persistent", txnAs("", `{"op":"put","path":"/a","data":"","mode":"persistent"}`)} {
+		if p := s.do(request).fails(409, wire.NodeExists); !strings.Contains(p.Detail, "has a TTL") {
+			t.Errorf("the refusal says %q, want it to name the TTL", p.Detail)
+		}
+	}
+}
+
+func TestAPutOrAnItemNeedsNeitherALinearizableReadNorASecondProposal(t *testing.T) {
+	s := start(t)
+	s.lag()
+	s.do("PUT /v1/znodes/jobs?" + forAnn + basic("ann")).is(201)
+	s.Fail(apitest.Faults{})
+	stale := s.state()
+	s.do("PUT /v1/znodes/a?" + forAnn + basic("ann")).is(201)
+	s.do("PUT /v1/znodes/open").is(201)
+	s.Fail(apitest.Faults{Old: stale, Linearizable: command.ErrNoLeader})
+	for request, status := range map[string]int{
+		"PUT /v1/znodes/a?" + forAnn:    200,
+		"PUT /v1/znodes/new?" + forAnn:  201,
+		"PUT /v1/znodes/open?" + forAnn: 409,
+		"PUT /v1/znodes/open?ttl=1m":    409,
+		"POST /v1/queues/jobs":          201,
+	} {
+		before := s.Proposed()
+		s.do(request + basic("ann") + "\nIdempotency-Key: " + strings.ReplaceAll(request, " ", "")).is(status)
+		if got := s.Proposed() - before; got != 1 {
+			t.Errorf("%s made %d proposals, want 1", request, got)
+		}
+	}
+}
+
+func TestDeleteAndCheckRequireTheirAversion(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a").is(201)
+	s.lag()
+	s.setACL("/a", everyone, "")
+	for _, op := range []string{"check", "delete"} {
+		p := s.do(txnAs("", `{"op":"`+op+`","path":"/a","aversion":0}`)).fails(412, wire.BadVersion)
+		if op == "check" && s.state().Rules >= znode.AversionRules && !strings.Contains(p.Detail, "ACL is at version 1") {
+			t.Errorf("the refusal says %q, want it to name the version of the ACL", p.Detail)
+		}
+		s.do(txnAs("", `{"op":"`+op+`","path":"/a","aversion":-1}`)).fails(400, wire.BadArguments)
+		s.do(txnAs("", `{"op":"`+op+`","path":"/a","aversion":1}`)).is(200)
 	}
 }

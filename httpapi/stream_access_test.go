@@ -298,3 +298,15 @@ func TestAFormerPolicyHidesTheOldestRetainedDeletion(t *testing.T) {
 		}
 	})
 }
+
+func TestAFormerPolicyHidesItsEventsWithoutAHistory(t *testing.T) {
+	withClients(t, withSuperuser, func(c *testClients) {
+		s := &streamStage{testClients: c, target: subtreeOfA + "&since=MARK"}
+		for step := range strings.SplitSeq("put /a; policy /a/x ann; mark; put /a/x/name; delete /a/x; remove-policy /a/x; put /a/y; connect", "; ") {
+			s.perform(step)
+		}
+		if got := summarizeStream(s.stream); strings.Contains(got, "/a/x") || !strings.Contains(got, "Created /a/y") {
+			c.t.Errorf("the stream sent: %s\nwant only the event of /a/y", got)
+		}
+	})
+}

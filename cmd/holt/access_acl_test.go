@@ -10,6 +10,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )
 
@@ -136,4 +137,24 @@ func TestLargeACLsAreSetInBatches(t *testing.T) {
 		entries += fmt.Sprintf(",x509:CN=%0200d:r", i)
 	}
 	expectRun(t, 0, "101 changed", "acl set -R /large "+entries)
+}
+
+// The item and the claim appear after the subcommand has listed the queue, and get its former ACL.
+func TestARecursiveChangeReachesTheItemsThatAppearMeanwhile(t *testing.T) {
+	for _, newACL := range []string{"auth::cdrwa", "user:heir:cdrwa"} {
+		s := serve(t)
+		ann := loginFlags(t, "ann")
+		expectRun(t, 0, "", "queue put /jobs first --acl auth::cdrwa,user:removed:r,world:anyone:c"+ann)
+		item := znode.CreateSequentialOp(znode.Prefix(znode.MustPath("/jobs/item-")), "late", znode.PersistentSequential)
+		claim := znode.CreateOp(znode.MustPath("/jobs/item-0000000000/taken"), "", znode.Persistent)
+		item.ItemACL, claim.ItemACL = true, true
+		beforeTxn(s, 1, func() { s.Apply(item, claim) })
+		expectRun(t, 0, "4 changed, 0 failed", "acl set --recursive /jobs "+newACL+ann)
+		state, _ := s.Node.State()
+		for n := range state.Tree.Subtree(znode.MustPath("/jobs")) {
+			if strings.Contains(n.ACL().Encoded(), "removed") {
+				t.Errorf("after a change to %s, %s still has its former ACL", newACL, n.Path())
+			}
+		}
+	}
 }

@@ -30,7 +30,7 @@ func TestStatusOfAHealthyClusterSucceedsAndPrintsATableOrJSON(t *testing.T) {
 		"MEMBER +ROLE +STATE +ZXID +LAG +ZNODES +SESSIONS +STREAMS +DISK FREE +LOG COMPACTED +VERSION +UP\n" +
 		`n1 +leader +ready +3 +0 +4 +2 +3 +1.0 GiB +\d+[dhms]\d*[hms]? ago +test +0s` + "\n" +
 		`n2 +follower +ready +3 +0 +0 +0 +0 +1.5 GiB +never +v2 +1d1h` + "\n" +
-		`watcher +observer +ready +3 +0 +.*` + "\n" + `new +observer +ready +2 +1 +.*` + "\n" + "cluster version 13\n"
+		`watcher +observer +ready +3 +0 +.*` + "\n" + `new +observer +ready +2 +1 +.*` + "\n" + "cluster version 14\n"
 	if exit != 0 || err != "" || !matches(want, out) {
 		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 0 and\n%s", exit, err, out, want)
 	}

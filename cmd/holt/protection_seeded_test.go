@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/go-zookeeper/zk"
@@ -29,7 +30,7 @@ import (
 	"holt/tests/tier"
 )
 
-// Users with different rights write, apply documents, move, queue, delete, revert and restore at random. No value that was written
+// Users with different rights write, apply documents, move, queue, lock, delete, revert and restore at random. No value that was written
 // with a protection is ever returned to a caller whom that protection excludes, unless a user has widened it on purpose. A permitted
 // write succeeds, a permitted read returns its value, and a repeated apply changes nothing.
 //
@@ -164,6 +165,8 @@ type protectedWorld struct {
 	paths   map[string]bool
 	backup  string
 	journal []string
+
+	beforeWrite atomic.Pointer[func()]
 }
 
 // selfNamedUsers is a users file in which each password is the user's name.
@@ -209,6 +212,7 @@ func (w *protectedWorld) serve() {
 	cfg, log := w.node.Config(), slog.New(slog.DiscardHandler)
 	cfg.ServiceConfig.Logger, cfg.HTTPConfig.Logger = log, log
 	cfg.Login = login.Config{Super: acl.DigestOf("root", "root").Name, Users: selfNamedUsers{}, HashCost: bcrypt.MinCost}
+	cfg.Proposer = w
 	var err error
 	cfg.Service, err = service.New(cfg.ServiceConfig)
 	w.check(err)

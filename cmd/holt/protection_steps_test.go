@@ -38,6 +38,8 @@ var protectionSteps = []protectionStep{
 	{"work", (*protectedWorld).work},
 	{"restore", (*protectedWorld).restore},
 	{"open a session", (*protectedWorld).openSession},
+	{"write under a lock", (*protectedWorld).writeUnderALock},
+	{"race with an ACL", (*protectedWorld).raceWithAnACL},
 }
 
 // protectionThemes name the steps that a seed takes more often than the others.
@@ -50,6 +52,7 @@ var protectionThemes = []struct {
 	{[]string{"apply", "apply", "apply", "apply", "apply", "protect a subtree", "change an ACL"}, documentKeys},
 	{[]string{"enqueue", "enqueue", "enqueue", "work", "protect a subtree"}, slices.Concat(plainKeys, documentKeys)},
 	{[]string{"apply", "put", "change an ACL", "delete", "move", "revert", "undo", "restore"}, documentKeys},
+	{[]string{"write under a lock", "race with an ACL"}, plainKeys},
 }
 
 func (w *protectedWorld) chooseFavourites(seed uint64) {
@@ -488,7 +491,7 @@ func (w *protectedWorld) edit(e *documentEdit) {
 	switch {
 	case !isPresent || w.chance(30):
 		e.next[key] = w.newValue(readers)
-		e.permitted = e.permitted && fits && admittedByPolicy(key).includes(w.actor)
+		e.permitted = e.permitted && fits && admittedByPolicy(key).includes(w.actor) && !w.hasEmptyMapping()
 	case w.get(other) == nil:
 		delete(e.next, key)
 		e.next[other], e.removes = e.base[key], true
@@ -511,8 +514,7 @@ func (w *protectedWorld) hasEmptyMapping() bool {
 	return slices.ContainsFunc(documentKeys, func(key string) bool { n := w.get(path.Dir(key)); return n != nil && n.NumChildren() == 0 })
 }
 
-// readersOfKey is like readersOfWrite, for a key of the document. Without a given ACL, a new key gets that of its mapping, unless that
-// mapping has open keys and none with the same ACL.
+// readersOfKey is like readersOfWrite, for a key of the document. Without a given ACL, a new key gets that of its mapping.
 func (w *protectedWorld) readersOfKey(key string, given audience) (readers audience, fits bool) {
 	if given != 0 {
 		return w.readersOfWrite(key, given)
@@ -523,14 +525,6 @@ func (w *protectedWorld) readersOfKey(key string, given audience) (readers audie
 	}
 	if w.get(key) != nil || w.get(mapping) == nil {
 		return w.holders(key, acl.Read), true
-	}
-	var hasOpenKey, sharesACL bool
-	for child := range w.state().Tree.Children(znode.MustPath(mapping), "") {
-		hasOpenKey = hasOpenKey || child.ACL().IsOpen()
-		sharesACL = sharesACL || child.ACL() == w.get(mapping).ACL()
-	}
-	if hasOpenKey && !sharesACL {
-		return admittedByPolicy(key), true
 	}
 	return w.holders(mapping, acl.Read) & admittedByPolicy(key), true
 }

@@ -21,8 +21,9 @@ func CreateOp(path string, data []byte, how Making) wire.Op {
 }
 
 // PutOp returns an op that creates a znode or replaces its data. To add a condition, use CreateOp or SetOp instead.
-// An existing znode keeps its ACL, mode and TTL, which the result reports in ACLApplied and ModeApplied. The op fails
-// with NodeExists if that znode has readers that how.ACL lacks, or if it would never expire although how.TTL is set.
+// An existing znode keeps its ACL and its mode, which the result reports in ACLApplied and ModeApplied. If it has a TTL, how.TTL
+// replaces that. The op fails with NodeExists if the znode has readers that how.ACL lacks, if it would never expire although
+// how.TTL is set, or if it has a TTL although how.Mode is Persistent.
 func PutOp(path string, data []byte, how Making) wire.Op {
 	op := CreateOp(path, data, how)
 	op.Op = "put"

@@ -203,3 +203,14 @@ func (v View) Ephemerals(ref SessionRef, owner znode.Owner) iter.Seq[znode.Path]
 		}
 	}
 }
+
+// target describes the protection at a path. Its ACL is open if there is no znode.
+func (v View) target(path znode.Path) acl.Target {
+	policy, _ := v.state.Policies.Nearest(path)
+	t := acl.Target{Policy: policy.ACL}
+	if n := v.state.Tree.Get(path); n != nil {
+		t.ACL = n.ACL()
+		t.Amended = n.Stat().Aversion > 0
+	}
+	return t
+}

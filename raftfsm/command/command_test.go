@@ -145,14 +145,14 @@ func TestCommandWithMissingOrExtraBytesIsRejected(t *testing.T) {
 type op struct {
 	kind, mode, flags byte
 	path, data        string
-	rest              []byte
+	more, rest        []byte
 }
 
 func rawCommand(kind byte, count uint64, ops ...op) []byte {
 	b := append([]byte{kind}, make([]byte, 9)...)
 	b = binary.AppendUvarint(b, count)
 	for _, o := range ops {
-		b = append(b, o.kind, o.mode, o.flags)
+		b = append(append(b, o.kind, o.mode, o.flags), o.more...)
 		b = append(appendString(appendString(b, o.path), o.data), o.rest...)
 	}
 	return b
@@ -219,7 +219,14 @@ func TestDecodeValidatesCommands(t *testing.T) {
 		{"a check of absence at a version", false, rawCommand(1, 1, op{kind: 5, flags: opAbsent | opIf, path: "/a", rest: []byte{1, 2, 3}})},
 		{"a delete with the absent flag", false, rawCommand(1, 1, op{kind: 4, flags: opAbsent, path: "/a"})},
 		{"a number flag without a number", false, rawCommand(1, 1, op{kind: 5, flags: opNumber, path: "/a"})},
-		{"a ttl of a check", false, rawCommand(1, 1, op{kind: 5, flags: opNumber, path: "/a", rest: []byte{9}})},
+		{"an aversion of a check", true, rawCommand(1, 1, op{kind: 5, flags: opNumber, path: "/a", rest: []byte{9}})},
+		{"a negative aversion", false, rawCommand(1, 1, op{kind: 5, flags: opNumber, path: "/a", rest: []byte{0}})},
+		{"a ttl of a set without its mode", false, rawCommand(1, 1, op{kind: 3, flags: opNumber, path: "/a", rest: []byte{9}})},
+		{"further flags", true, rawCommand(1, 1, op{kind: 1, mode: opMore, more: []byte{opItemACL}, path: "/a"})},
+		{"further flags that are zero", false, rawCommand(1, 1, op{kind: 1, mode: opMore, more: []byte{0}, path: "/a"})},
+		{"an unknown further flag", false, rawCommand(1, 1, op{kind: 1, mode: opMore, more: []byte{0x80}, path: "/a"})},
+		{"the ACL of a queue for a set", false, rawCommand(1, 1, op{kind: 3, mode: opMore, more: []byte{opItemACL}, path: "/a"})},
+		{"a create that must persist", false, rawCommand(1, 1, op{kind: 1, mode: opMore, more: []byte{opMustPersist}, path: "/a"})},
 		{"a seal of no session", false, rawCommand(1, 1, op{kind: 5, flags: opSeal, path: "/a", rest: make([]byte, 32)})},
 	} {
 		if err := new(Command).Decode(tt.bytes); (err == nil) != tt.ok || err != nil && !errors.Is(err, ErrMalformed) {

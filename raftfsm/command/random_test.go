@@ -62,11 +62,14 @@ func drawOp(t *rapid.T, session bool) znode.Op {
 	case 0, 1, 2:
 		return drawCreateOrPut(t, p, data, session)
 	case 3:
-		return znode.SetOp(p, data, tags.Draw(t, "tags")...)
-	case 4:
-		return znode.DeleteOp(p, tags.Draw(t, "tags")...)
-	case 5:
-		return znode.CheckOp(p, tags.Draw(t, "tags")...)
+		op := znode.SetOp(p, data, tags.Draw(t, "tags")...)
+		op.Mode, op.TTL = drawMode(t, []znode.Mode{znode.Persistent, znode.PersistentWithTTL})
+		return op
+	case 4, 5:
+		op := rapid.SampledFrom([]znode.Op{znode.DeleteOp(p), znode.CheckOp(p)}).Draw(t, "op")
+		op.If = tags.Draw(t, "tags")
+		op.Aversion = rapid.Ptr(rapid.Int64Min(0), true).Draw(t, "aversion")
+		return op
 	case 6:
 		return znode.DeleteTreeOp(p, tags.Draw(t, "tags")...)
 	case 7:
@@ -105,6 +108,8 @@ func drawCreateOrPut(t *rapid.T, p znode.Path, data string, session bool) znode.
 	}
 	op.Parents = rapid.Bool().Draw(t, "parents")
 	op.ACL = drawACL(t)
+	op.ItemACL = op.Kind == znode.Create && op.ACL.IsOpen() && rapid.Bool().Draw(t, "item")
+	op.MustPersist = op.Kind == znode.Put && op.Mode == znode.Persistent && rapid.Bool().Draw(t, "must persist")
 	return op
 }
 

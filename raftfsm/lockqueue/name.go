@@ -64,11 +64,14 @@ func CheckMark(s string) string {
 	return ""
 }
 
-// Parse parses the name of a lock's child. If the name has no sequence number, the child is not a queue entry and ok is
-// false.
+// InstancePrefix is the name, without its sequence number, under which the manual's recipe for curl registers an instance of a service.
+const InstancePrefix = "instance-"
+
+// Parse parses the name of a lock's child. If the name has no sequence number or is that of an instance, the child is not a queue
+// entry and ok is false.
 func Parse(name string) (p Place, ok bool) {
 	before := strings.TrimRight(name, digits)
-	if len(name)-len(before) < numberDigits {
+	if len(name)-len(before) < numberDigits || before == InstancePrefix {
 		return p, false
 	}
 	number, err := strconv.ParseUint(name[len(before):], 10, 64)

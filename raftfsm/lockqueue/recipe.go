@@ -1,6 +1,9 @@
 package lockqueue
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // Role is the part that an ephemeral znode plays in a lock recipe, as far as its name shows.
 type Role uint8
@@ -58,6 +61,17 @@ func RoleOf(name, session string) Role {
 		}
 	}
 	return NoRole
+}
+
+// IsLockEntry reports whether an ephemeral znode certainly belongs to a lock or to Curator's election. Registries also use the names
+// of the other roles. It calls session.String only for a numbered name.
+func IsLockEntry[S fmt.Stringer](name string, session S) bool {
+	before := strings.TrimRight(name, digits)
+	if len(name)-len(before) < numberDigits {
+		return false
+	}
+	role := RoleOf(name, session.String())
+	return role == Contender || role == Reader || role == Writer || role == Candidate && strings.HasSuffix(before, "-latch-")
 }
 
 func endsWithLetter(s string) bool {

@@ -119,6 +119,9 @@ func compareTree(t *rapid.T, s *State, model *naiveModel) {
 		if n == nil || n.Data() != model.nodes[p].data || n.Type().String() != model.nodes[p].valueType || n.Stat() != model.stat(p) || modelACL(n.ACL()) != model.nodes[p].acl {
 			t.Fatalf("%s is %+v, but the model has %+v with the stat %+v", p, n, model.nodes[p], model.stat(p))
 		}
+		if n.WasAttempted() != model.wasAttempted(p) {
+			t.Fatalf("WasAttempted() of %s = %t, but the model has %+v", p, n.WasAttempted(), model.nodes[p])
+		}
 		want := model.children(p)
 		after := rapid.SampledFrom(append([]string{"", "a!", "b"}, want...)).Draw(t, "after")
 		all := slices.Clone(want)

@@ -38,7 +38,7 @@ func drawCreateOrPut(t *rapid.T, model *naiveModel, p, data string, session bool
 	switch {
 	case m.Sequential():
 		if p != "/" {
-			p += rapid.SampledFrom([]string{"", "/", "/b"}).Draw(t, "suffix")
+			p += rapid.SampledFrom([]string{"", "/", "/b", "/__lock__"}).Draw(t, "suffix")
 		}
 		if m == EphemeralSequential && rapid.Bool().Draw(t, "queue") {
 			op.Kind = Put
@@ -52,6 +52,24 @@ func drawCreateOrPut(t *rapid.T, model *naiveModel, p, data string, session bool
 	}
 	if model.newestRules {
 		op.ACL = drawACL(t)
+		op.ItemACL = op.Kind == Create && op.ACL.IsOpen() && rapid.Bool().Draw(t, "item")
+		op.MustPersist = op.Kind == Put && m == Persistent && rapid.Bool().Draw(t, "must persist")
+	}
+	return op
+}
+
+// drawAversion may add an aversion to a delete or a check, mostly the one that the znode has.
+func drawAversion(t *rapid.T, model *naiveModel, op Op) Op {
+	if model.newestRules && rapid.Bool().Draw(t, "with aversion") {
+		op.Aversion = new(model.nodes[op.Path.String()].aversion + rapid.SampledFrom([]int64{0, 0, 1}).Draw(t, "off"))
+	}
+	return op
+}
+
+// drawNewTTL may add a TTL to a set.
+func drawNewTTL(t *rapid.T, model *naiveModel, op Op) Op {
+	if model.newestRules && rapid.IntRange(0, 3).Draw(t, "with TTL") == 0 {
+		op.Mode, op.TTL = PersistentWithTTL, drawTTL(t)
 	}
 	return op
 }

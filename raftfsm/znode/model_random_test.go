@@ -10,7 +10,7 @@ import (
 
 // samplePaths returns so few paths that most ops interact. "!" sorts before "/", and "~" after it.
 func samplePaths() []string {
-	paths := []string{"/"}
+	paths := []string{"/", "/item-", "/item-/taken", "/item-/b"}
 	for _, a := range []string{"a", "a!", "a~"} {
 		paths = append(paths, "/"+a)
 		for _, b := range []string{"b", "c"} {
@@ -52,13 +52,13 @@ func drawOp(t *rapid.T, model *naiveModel, session bool) Op {
 	case "create", "sequential", "put":
 		return drawType(t, model, drawCreateOrPut(t, model, p, data, session))
 	case "set":
-		return drawType(t, model, set(p, data, drawTags(t, model, p)...))
+		return drawType(t, model, drawNewTTL(t, model, set(p, data, drawTags(t, model, p)...)))
 	case "delete":
-		return remove(p, drawTags(t, model, p)...)
+		return drawAversion(t, model, remove(p, drawTags(t, model, p)...))
 	case "delete tree":
-		return DeleteTreeOp(path(p), drawTags(t, model, p)...)
+		return drawAversion(t, model, DeleteTreeOp(path(p), drawTags(t, model, p)...))
 	case "check":
-		return check(p, drawTags(t, model, p)...)
+		return drawAversion(t, model, check(p, drawTags(t, model, p)...))
 	case "reads":
 		return rapid.SampledFrom([]Op{GetOp(path(p)), ChildrenOp(path(p)), ExistsOp(path(p))}).Draw(t, "read")
 	case "check session":

@@ -31,17 +31,26 @@ var opGenerators = map[Kind]opGenerator{
 		mode := Mode(g.rng.IntN(int(modes)))
 		op := CreateOp(g.path(), g.data(), mode)
 		if mode.Sequential() {
-			op = CreateSequentialOp(prefix(g.path().Child("q-").String()), g.data(), mode)
+			op = CreateSequentialOp(prefix(g.path().Child(pick(g.rng, "q-", ItemPrefix, "__lock__")).String()), g.data(), mode)
 		}
 		op.Parents, op.ACL, op.TTL = true, g.acl(), g.ttl(mode)
+		op.ItemACL = g.hasVersion14() && op.ACL.IsOpen()
 		return op
 	}},
 	Put: {50, func(g *txnGenerator) Op {
-		if g.rng.IntN(15) == 0 {
-			return QueueOp(prefix(g.path().Child("lock-").String()), g.data())
+		if g.rng.IntN(10) == 0 {
+			op := QueueOp(prefix(g.path().Child("lock-").String()), g.data())
+			op.ACL = g.acl()
+			return op
 		}
 		op := PutOp(g.path(), g.data())
 		op.Parents, op.Null = true, op.Data == "" && g.rng.IntN(2) == 0
+		switch g.rng.IntN(10) {
+		case 0:
+			op.Mode, op.TTL = PersistentWithTTL, g.ttl(PersistentWithTTL)
+		case 1:
+			op.ACL, op.MustPersist = g.acl(), g.hasVersion14()
+		}
 		return op
 	}},
 	Set: {20, func(g *txnGenerator) Op { return SetOp(g.existing().Path(), g.data()) }},
@@ -49,6 +58,9 @@ var opGenerators = map[Kind]opGenerator{
 		n := g.existing()
 		op := DeleteOp(n.Path())
 		op.Recursive = n.NumChildren() < 100 && g.rng.IntN(3) == 0 // A large tree must stay large.
+		if g.hasVersion14() && g.rng.IntN(5) == 0 {
+			op.Aversion = new(g.rng.Int64N(2))
+		}
 		return op
 	}},
 	Check: {2, func(g *txnGenerator) Op { return CheckOp(g.path(), Tag{Version: g.rng.Int64N(3)}) }},
@@ -132,6 +144,8 @@ var opGenerators = map[Kind]opGenerator{
 		return RecordTokenUseOp([]TokenUse{use(), use(), use()})
 	}},
 }
+
+func (g *txnGenerator) hasVersion14() bool { return g.machine.rules >= Version14Rules }
 
 func (g *txnGenerator) login() Login {
 	user := NewSessionUser(g.name(), pick(g.rng, CertificateUser, LocalUser, ExternalUser))

@@ -96,6 +96,8 @@ func (r *restartRun) step() {
 		for item := range r.machine.State().Tree.Children(path("/queue"), "") {
 			r.apply(transaction([]Op{DeleteOp(item.Path())}))
 		}
+	case n < 31:
+		r.useLockedPath()
 	case n >= 585: // Only a burst of changes gives a znode surplus versions.
 		overwrite := opGenerators[Set].draw(&r.txnGenerator)
 		for range 2 * KeptVersions {
@@ -114,6 +116,25 @@ func (r *restartRun) step() {
 	}
 	if a.VersionFaults()+b.VersionFaults() > 0 {
 		r.Fatal("an eviction of previous versions made no progress")
+	}
+}
+
+// useLockedPath takes a lock on or below an item or on a path of its own, and then writes that path or gives it a child.
+func (r *restartRun) useLockedPath() {
+	session := r.liveSession()
+	if session == nil {
+		return
+	}
+	p := pick(r.rng, "/locked", "/jobs/item-1", "/jobs/item-2")
+	item := CreateOp(path(p), "job", Persistent)
+	item.Parents = true
+	lock := QueueOp(prefix(p+pick(r.rng, "/lock-", "/step/lock-")), "")
+	claim := CreateOp(path(p).Child(ClaimName), "", Persistent)
+	for _, op := range []Op{pick(r.rng, item, DeleteTreeOp(path(p))), lock, pick(r.rng, put(p, "v"), claim, remove(claim.Path.String()))} {
+		r.apply(&Txn{Ops: []Op{op}, Session: &session.Key})
+		n := r.machine.tree.Get(path(p))
+		r.note("the znode of a lock", n != nil && n.isLockZnode())
+		r.note("an item with a child that is no claim", n != nil && n.awaitsFirstAttempt())
 	}
 }
 

@@ -102,7 +102,7 @@ func (m *Machine) redateExpiringZnodes(redate func(int64) int64) {
 		n := *old
 		n.ctime, n.mtime = redate(n.ctime), redate(n.mtime)
 		n.extra = new(*old.extra)
-		if n.extra.emptied != 0 {
+		if n.extra.emptied > 0 {
 			n.extra.emptied = redate(n.extra.emptied)
 		}
 		if n.equal(old) {

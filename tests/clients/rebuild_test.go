@@ -154,10 +154,8 @@ func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := startDrill(t, server, 1)
 			d.rebuild()
-			if server == bin {
-				d.Init()
-				d.emptyZxid = 1
-			}
+			d.Init()
+			d.emptyZxid = 1
 			d.render.Await("holt render suggests a remedy", func() bool { return d.render.Log.Has("restore its backup", "restart the client") })
 			d.restore()
 		})

@@ -24,21 +24,6 @@ func init() {
 }
 `
 
-// startAndInit is a file for the harness of the previous release. It takes the step of releases.md for a new cluster.
-const startAndInit = `package harness
-
-import "net/http"
-
-func (c *Cluster) Start() *Cluster {
-	c.startMembers()
-	Eventually(c.t, SettleTime, "the cluster is initialized", func() bool {
-		res, err := http.Post(c.Members[0].URL+"/v1/cluster/init", "", nil)
-		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
-	})
-	return c
-}
-`
-
 // Selected tests of the previous release's manual, shell recipes and client libraries pass when every member that they
 // start runs this release.
 func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
@@ -56,12 +41,7 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 		return string(out)
 	}
 	run(`git -C "$ROOT" archive ` + harness.PreviousCommit + ` | tar -x
-		for tools in .cache tests/npm/node_modules httpapi/clients/typescript/node_modules; do ln -s "$ROOT/$tools" $tools; done
-		sed 's/^func (c \*Cluster) Start()/func (c *Cluster) startMembers()/' tests/harness/cluster.go >renamed
-		mv renamed tests/harness/cluster.go`)
-	if err := os.WriteFile(filepath.Join(dir, "tests/harness/init.go"), []byte(startAndInit), 0o600); err != nil {
-		t.Fatal(err)
-	}
+		for tools in .cache tests/npm/node_modules httpapi/clients/typescript/node_modules; do ln -s "$ROOT/$tools" $tools; done`)
 	if err := os.WriteFile(filepath.Join(dir, "cmd/holt/delegate.go"), fmt.Appendf(nil, delegateServe, bin.Path), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -73,8 +53,8 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 			"TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts",
 		},
 	} {
-		// That page prints the 202 of a busy lock, which now gets 423. releases.md has the step.
-		const skip = " -skip TestTheExamplesOfTheManual/guides/shell-locks.md"
+		// That page prints that a put has kept the former TTL, which it now replaces.
+		const skip = " -skip TestTheExamplesOfTheManual/guides/writes.md"
 		out := run("go test -vet=off -count=1 -v" + skip + " -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
 		for _, test := range tests {
 			if !strings.Contains(out, "--- PASS: "+test+" ") {

@@ -20,7 +20,7 @@ import (
 // emptyCopy returns a Copy of the root that follows nothing, and a function that applies one event to it.
 func emptyCopy(t *testing.T) (f *Copy, change func(kind, name string)) {
 	f = &Copy{znodes: tree{}, changed: make(chan struct{})}
-	f.znodes.set("/", []byte{})
+	f.znodes.set("/", []byte{}, false)
 	return f, func(kind, name string) {
 		m := &client.Message{Kind: client.Changed, Events: []client.Event{{Type: kind, Path: "/" + name, Data: []byte{}}}}
 		if err := f.handle(t.Context(), &backlog{}, m); err != nil {

@@ -95,6 +95,7 @@ type snapshotZnode struct {
 	mzxid       znode.Zxid
 	ephemeral   bool
 	readAs      znode.Type // NoType until reader.typeOf has been called
+	auxiliary   bool
 }
 
 // takeSnapshot reads the initial state of a watch, which is the one request that returns many subtrees at the same zxid.
@@ -133,7 +134,9 @@ func readInitialState(ctx context.Context, c *client.Client, scope dependencies,
 				return nil, fmt.Errorf("the subtrees that the template reads are larger than %d MiB", maxBytes>>20)
 			}
 			stat := m.Znode.Stat
-			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), stat.NumChildren, znode.Zxid(stat.Mzxid), stat.EphemeralOwner != "", znode.NoType}
+			s.znodes[m.Znode.Path] = snapshotZnode{
+				string(m.Data), stat.NumChildren, znode.Zxid(stat.Mzxid), stat.EphemeralOwner != "", znode.NoType, m.Auxiliary,
+			}
 		}
 	}
 	return nil, fmt.Errorf("the watch of %s ended before its initial state was complete", options.Paths[0])

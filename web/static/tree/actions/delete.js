@@ -10,7 +10,7 @@ import { openDialog } from "../../widgets/dialog.js"
 import { base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { Preview } from "../../widgets/plan.js"
 import { asProblem, errorMessage } from "../../connection/problems.js"
-import { readStats, subtreeSize, localError, topmost } from "../../connection/subtree.js"
+import { deleteOp, readStats, subtreeSize, localError, topmost } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
 import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
 
@@ -50,12 +50,12 @@ async function inspect(app, paths) {
 /** Counts the znodes, including descendants. @param {DeleteTarget[]} items */
 const total = (items) => items.reduce((n, i) => n + 1 + i.descendants, 0)
 
-/** Builds the request that deletes the items: a DELETE for one, a transaction for several.
+/** Builds the request that deletes the items, unless their data or their ACLs have changed.
  * @param {App} app @param {DeleteTarget[]} items @returns {[string, string, any]} */
 function request(app, items) {
-  const [{ path, descendants: descendants, stat }] = items
-  if (items.length === 1) return ["DELETE", app.api.url("/v1/znodes", path, { recursive: descendants > 0 }), { headers: { "If-Match": `"${stat.version}.${stat.czxid}"` } }]
-  return ["POST", txnUrl(app), { json: { ops: items.map((i) => ({ op: "delete", path: i.path, version: i.stat.version, czxid: i.stat.czxid, ...(i.descendants && { recursive: true }) })) } }]
+  const ops = items.map(({ path, stat, descendants }) => (
+    { ...deleteOp(path, stat), ...(descendants > 0 && { recursive: true }) }))
+  return ["POST", txnUrl(app), { json: { ops } }]
 }
 
 /** Deletes each batch atomically. Continues after a rejected batch, and stops when the action is cancelled.

@@ -5,27 +5,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A guarded put and a new item of a queue are judged before they are proposed, by a znode that an earlier op may affect. Within a
-// transaction, that op is certain to succeed, so txnEffects predicts its result. Within a batch it may fail, so the batch is cut.
-
-// anyOp is like slices.ContainsFunc, but does not copy the ops.
-func anyOp(ops []znode.Op, matches func(*znode.Op) bool) bool {
-	for i := range ops {
-		if matches(&ops[i]) {
-			return true
-		}
-	}
-	return false
-}
-
-func anyOpOfBatch(txns []znode.Txn, matches func(*znode.Op) bool) bool {
-	for i := range txns {
-		if anyOp(txns[i].Ops, matches) {
-			return true
-		}
-	}
-	return false
-}
+// At cluster version 13, a guarded put and a new item of a queue are judged before they are proposed, by a znode that an earlier
+// op may affect. Within a transaction, that op is certain to succeed, so txnEffects predicts its result. Within a batch it may
+// fail, so the batch is cut.
 
 // txnEffects predicts which znodes exist, and with which ACLs, after the first ops of a transaction.
 type txnEffects struct {
@@ -101,18 +83,40 @@ func givesACL(op *znode.Op) bool { return !op.ACL.IsOpen() }
 // changesACL reports whether op may leave a path with another ACL than before. A path without a znode counts as open.
 func changesACL(op *znode.Op) bool { return replacesACL(op) || givesACL(op) }
 
+// batchEffects summarizes the ops of a batch for mustFollow.
+type batchEffects struct {
+	changesACL, deletes bool
+	followsDelete       bool // the previous batch, which may still be in flight, has a delete
+}
+
+func (e *batchEffects) record(ops []znode.Op) {
+	for i := range ops {
+		e.changesACL = e.changesACL || changesACL(&ops[i])
+		e.deletes = e.deletes || ops[i].Kind == znode.Delete
+	}
+}
+
 // mustFollow reports whether op can be judged only when the batch has been applied.
 func (b *Batch[T]) mustFollow(op *znode.Op) bool {
 	switch {
-	case !isGuardedPut(op) && !needsQueueACL(op), b.service.applyGuards():
+	case !isGuardedPut(op) && !needsQueueACL(op), !b.service.MayBeAtVersion13():
 	case isGuardedPut(op):
 		// Creating a znode that exists has no effect, so repeated puts of one znode can share a batch.
 		state, err := b.service.reader.State()
-		exists := err == nil && !b.followsDelete && state.Tree.Get(op.Path) != nil
+		exists := err == nil && !b.effects.followsDelete && state.Tree.Get(op.Path) != nil
 		return anyOp(b.ops, func(earlier *znode.Op) bool { return (!exists || replacesACL(earlier)) && affects(earlier, op.Path) })
-	case b.changesACL && needsQueueACL(op):
+	case b.effects.changesACL && needsQueueACL(op):
 		queue := op.Path.Parent()
 		return anyOp(b.ops, func(earlier *znode.Op) bool { return changesACL(earlier) && affects(earlier, queue) })
+	}
+	return false
+}
+
+func anyOpOfBatch(txns []znode.Txn, matches func(*znode.Op) bool) bool {
+	for i := range txns {
+		if anyOp(txns[i].Ops, matches) {
+			return true
+		}
 	}
 	return false
 }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"holt/raftfsm/acl"
@@ -9,8 +10,8 @@ import (
 )
 
 // An existing znode keeps its ACL and its mode in a put. A put that names an ACL or a TTL must not leave its data with other
-// readers, or forever. Apply does not check that, so such a put is proposed as an op that fails unless the znode is as it was
-// judged: a create, or a set on the znode's czxid. The idempotency key stays bound to the put.
+// readers, or forever. At cluster version 13, Apply does not check that, so such a put is proposed as an op that fails unless the
+// znode is as it was judged: a create, or a set on the znode's czxid. The idempotency key stays bound to the put.
 
 // putAttempts bounds the proposals of a put whose znode others keep creating and deleting.
 const putAttempts = 4
@@ -18,17 +19,6 @@ const putAttempts = 4
 // isGuardedPut reports whether op is a put with a TTL, or with an ACL that restricts reading.
 func isGuardedPut(op *znode.Op) bool {
 	return op.Kind == znode.Put && (op.Mode.HasTTL() || !op.ACL.Allows("", acl.Read))
-}
-
-// target describes the protection at a path. Its ACL is open if there is no znode.
-func (v View) target(path znode.Path) acl.Target {
-	policy, _ := v.state.Policies.Nearest(path)
-	t := acl.Target{Policy: policy.ACL}
-	if n := v.state.Tree.Get(path); n != nil {
-		t.ACL = n.ACL()
-		t.Amended = n.Stat().Aversion > 0
-	}
-	return t
 }
 
 // canCreate reports whether the caller may create a znode at path, which must not be the root.
@@ -73,7 +63,7 @@ func (g *guardedTxn) guard(v View, put *znode.Op, found foundZnode, isSecret, ma
 	if isSecret && found.exposes(v, put) || put.Mode.HasTTL() && found.neverExpires(put.Path) {
 		g.needsLatest = true
 		if n != nil && !v.Can(n, acl.Write) {
-			return v.setOnCzxid(put, n) // Apply denies it.
+			return setOnCzxid(put, n) // Apply denies it.
 		}
 		g.refuses = true
 		if n != nil && v.Can(n, acl.Read) && (put.Path.IsRoot() || !v.canCreate(put.Path)) {
@@ -91,7 +81,7 @@ func (g *guardedTxn) guard(v View, put *znode.Op, found foundZnode, isSecret, ma
 		g.needsLatest = g.needsLatest || !v.canCreate(put.Path)
 		return create
 	default:
-		return v.setOnCzxid(put, n)
+		return setOnCzxid(put, n)
 	}
 	return *put
 }
@@ -113,14 +103,11 @@ func (f foundZnode) neverExpires(path znode.Path) bool {
 	return f.stored != nil && f.stored.Owner() == 0 && !f.stored.Mode().HasTTL()
 }
 
-// setOnCzxid returns the op that writes the data and the TTL of a put to n, and to no later znode at its path.
-func (v View) setOnCzxid(put *znode.Op, n *znode.Znode) znode.Op {
+// setOnCzxid returns the op that writes the data of a put to n, and to no later znode at its path.
+func setOnCzxid(put *znode.Op, n *znode.Znode) znode.Op {
 	set := znode.SetOp(put.Path, put.Data, znode.Tag{Version: znode.AnyVersion, Czxid: n.Czxid()})
 	set.Type = put.Type
 	set.Null = put.Null
-	if put.Mode.HasTTL() && v.state.Rules >= znode.NewTTLRules {
-		set.Mode, set.TTL = put.Mode, put.TTL
-	}
 	return set
 }
 
@@ -152,19 +139,24 @@ func (s *Service) writePuts(ctx context.Context, c *Caller, key string, request 
 	if err := s.AwaitSeen(ctx, c); err != nil {
 		return nil, err
 	}
+	state, err := s.awaitState(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	if state.Rules >= znode.GuardRules {
+		return s.writePutsOnce(ctx, c, key, request)
+	}
 	n := 0
-	if state, err := s.reader.State(); err == nil {
-		if g := newView(state, c).guardPuts(request, true); !g.needsLatest {
-			res, err := s.writeUnaudited(ctx, c, key, g.ops, request, nil)
-			switch {
-			case err != nil:
-				return nil, err
-			case lostPutRace(request, res):
-				n++
-			case isDeniedCreate(request, g.ops, res): // A denial is not stored, so the next attempt has the same key.
-			default:
-				return res, nil
-			}
+	if g := newView(state, c).guardPuts(request, true); !g.needsLatest {
+		res, err := s.writeUnaudited(ctx, c, key, g.ops, request, nil)
+		switch {
+		case err != nil:
+			return nil, err
+		case lostPutRace(request, res):
+			n++
+		case isDeniedCreate(request, g.ops, res): // A denial is not stored, so the next attempt has the same key.
+		default:
+			return res, nil
 		}
 	}
 	for ; ; n++ {
@@ -177,6 +169,41 @@ func (s *Service) writePuts(ctx context.Context, c *Caller, key string, request 
 		res, err = s.writeUnaudited(ctx, c, chainedKey(key, n), g.ops, request, nil)
 		if err != nil || !mayRepeat || g.refuses && key == "" || !lostPutRace(request, res) {
 			return res, err
+		}
+	}
+}
+
+// writePutsOnce leaves the puts to Apply. A request that was first sent at version 13 may have been applied by a later attempt, so
+// after a replayed race it asks for the outcomes of those, with an op that cannot succeed.
+func (s *Service) writePutsOnce(ctx context.Context, c *Caller, key string, request []znode.Op) (*znode.Result, error) {
+	first, err := s.writeUnaudited(ctx, c, key, request, nil, nil)
+	if err != nil || !first.Replayed || !lostPutRace(request, first) {
+		return first, err
+	}
+	probe := slices.Clone(request)
+	probe[first.Failed] = znode.SetOp(request[first.Failed].Path, "", znode.Tag{Version: math.MaxInt64})
+	for n := 1; n < putAttempts; n++ {
+		later, err := s.writeUnaudited(ctx, c, chainedKey(key, n), probe, request, nil)
+		if err != nil || later.Replayed && later.Code == znode.OK {
+			return later, err
+		}
+		if !later.Replayed {
+			break
+		}
+	}
+	return first, nil
+}
+
+// proposeGuardedBatch calls propose for a batch with the puts that guardBatch has judged, and again if all of them lose a race.
+func (s *Service) proposeGuardedBatch(ctx context.Context, c *Caller, txns []znode.Txn, stop <-chan struct{}, propose func([]znode.Txn) ([]*znode.Result, error)) ([]*znode.Result, error) {
+	for attempt := 1; ; attempt++ {
+		guarded, refuses, err := s.guardBatch(ctx, c, txns)
+		if err != nil {
+			return nil, err
+		}
+		results, err := propose(guarded)
+		if err != nil || refuses || attempt == putAttempts || isClosed(stop) || !lostWholeBatch(txns, results) {
+			return results, err
 		}
 	}
 }
