@@ -2,7 +2,7 @@
 //
 // The rows of the table (features_test.go) are holt's features and ordinary writes, over HTTP and over ZooKeeper's protocol. A
 // cell starts two of them, one after the other: at one path, or with the second at a child or at the parent of the first. Each
-// row states what it has promised to its user (promises_test.go), and the table checks that while both are in use, after the
+// row states its promises to its user (promises_test.go), and the table checks them while both are in use, after the
 // reaper has run, and after a restart.
 //
 // No acknowledged write may vanish, no protection may lapse, no number may repeat, and no row may be refused, except in the cells

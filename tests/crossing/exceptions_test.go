@@ -171,7 +171,7 @@ var exceptions = []exception{{
 		{rows("queue with ACL"), afterUseOf, rows("lock")},
 	},
 }, {
-	lapsed, "An item may have its own ACL in an open queue, and an existing znode cannot be told from such a queue. " +
+	lapsed, "An item may have its own ACL in an open queue, and an existing znode cannot be distinguished from such a queue. " +
 		"The item is protected, but the queue keeps its ACL, and so a later item without one is open.", []block{
 		{rows("queue with ACL"), after, without(creators, closers, holtLocks)},
 		{rows("queue with ACL"), aboveEarlier, openParents},
@@ -190,7 +190,7 @@ var exceptions = []exception{{
 		{documentsACL, afterUseOf, rows("container")},
 	},
 }, {
-	confused, "kazoo creates the znode of its lock as a persistent one, which cannot be told from an instance.", []block{
+	confused, "kazoo creates the znode of its lock as a persistent one, which cannot be distinguished from an instance.", []block{
 		{instances, aboveEarlier, rows("kazoo lock")},
 		{instances, aboveLater, rows("kazoo lock")},
 	},

@@ -11,7 +11,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// outcome is what has happened to a row in a cell. All outcomes but kept are errors.
+// outcome is the result of a row in a cell. All outcomes but kept are errors.
 type outcome string
 
 const (
