@@ -19,12 +19,12 @@ import (
 
 func exampleFile(name string) string { return filepath.Join(bin.Root, "docs", "example", name) }
 
-// The two Python unit tests of the example application in docs/example pass.
+// The three Python unit tests of the example application in docs/example pass.
 func TestExamplePassesItsOwnTests(t *testing.T) {
 	t.Parallel()
 	out, err := command(t, []string{pathWithHolt()}, python(), "-B", "-m", "unittest", "discover", exampleFile("")).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "Ran 2 tests") {
-		t.Errorf("the tests ended with %v, want 2 passing tests:\n%s", err, out)
+	if err != nil || !strings.Contains(string(out), "Ran 3 tests") {
+		t.Errorf("the tests ended with %v, want 3 passing tests:\n%s", err, out)
 	}
 }
 
