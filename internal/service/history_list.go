@@ -147,23 +147,35 @@ func (l *changeLister) visit(t znode.Timeline, hidden znode.Zxid) {
 		l.addCursor(t, hidden)
 		l.noteEvictedVersions(t, hidden)
 	}
-	if !descends || !l.view.aclAllows(t.Last().Znode, acl.Read) {
+	if descends {
+		l.visitChildren(t, hidden)
+	}
+}
+
+// visitChildren is like visit for the children of t, if the caller may list them.
+func (l *changeLister) visitChildren(t znode.Timeline, hidden znode.Zxid) {
+	last := t.Last()
+	if !l.view.aclAllows(last.Znode, acl.Read) {
 		return
 	}
-	hidden = max(hidden, l.lastUnreadableDeletion(t))
+	if hadOneZnode := !last.Deleted && t.Born() == last.Znode.Czxid(); !hadOneZnode {
+		hidden = max(hidden, l.lastUnreadableDeletion(t))
+	}
 	first := len(l.gaps)
 	l.noteEvictedChildren(t, hidden)
-	if l.query.Recursive {
-		for child := range l.view.state.ChildTimelines(t.Path()) {
+	visit := func(child znode.Timeline) bool {
+		if l.query.Recursive {
 			l.visit(child, hidden)
 			l.mergeGaps(t.Path(), first)
-		}
-		return
-	}
-	for child := range l.view.state.DeletedChildren(t.Path()) {
-		if l.view.Require(child.Path(), acl.Read) == nil {
+		} else if l.view.Require(child.Path(), acl.Read) == nil {
 			l.addCursor(child, hidden)
 		}
+		return true
+	}
+	if l.query.Recursive && last.Znode.NumChildren() > 0 {
+		l.view.state.ChildTimelines(t.Path())(visit)
+	} else {
+		l.view.state.DeletedChildren(t.Path())(visit)
 	}
 }
 
@@ -175,10 +187,6 @@ func (l *changeLister) isBeforePeriod(m znode.Moment) bool {
 // lastUnreadableDeletion returns the zxid that last deleted a znode of t which the caller may not read. It returns 0 if there is
 // none within the period.
 func (l *changeLister) lastUnreadableDeletion(t znode.Timeline) znode.Zxid {
-	last := t.Last()
-	if !last.Deleted && t.Born() == last.Znode.Czxid() { // The path has had only one znode.
-		return 0
-	}
 	for i := t.Len() - 1; i >= 0; i-- {
 		switch c := t.Change(i); {
 		case l.isBeforePeriod(c.Moment):
@@ -199,7 +207,10 @@ func (l *changeLister) resumeAt(t znode.Timeline) (start int, ended znode.Zxid) 
 	}
 	start = t.Search(znode.AtZxid(before.Zxid))
 	for i := start + 1; i < t.Len(); i++ {
-		if c := t.Change(i); c.Deleted || endsValue(&c) || !l.view.state.PoliciesChangedAfter(c.Zxid) {
+		if z := t.Moment(i).Zxid; !l.view.state.PoliciesChangedAfter(z) {
+			return start, z
+		}
+		if c := t.Change(i); c.Deleted || endsValue(&c) {
 			return start, c.Zxid
 		}
 	}
@@ -210,7 +221,8 @@ func (l *changeLister) resumeAt(t znode.Timeline) (start int, ended znode.Zxid) 
 func (l *changeLister) addCursor(t znode.Timeline, hidden znode.Zxid) {
 	c := changeCursor{timeline: t, hidden: hidden}
 	c.next, c.ended = l.resumeAt(t)
-	if !l.advance(&c) {
+	isTooOld := l.bound != nil && c.next >= 0 && t.Moment(c.next).Zxid < l.bound.Zxid // This saves decoding a version.
+	if isTooOld || !l.advance(&c) {
 		return
 	}
 	l.cursors = append(l.cursors, new(c))
