@@ -52,7 +52,8 @@ func TestThePreviousReleaseOpensARecoveredDirectory(t *testing.T) {
 	previous, err := harness.BuildPrevious()
 	check(t, err)
 	t.Cleanup(func() { check(t, previous.Close()) })
-	c := zktest.Start(t, bin, 1, nil)
+	c := zktest.New(t, bin, bin.NewCluster(t, 1, nil))
+	zktest.AwaitServing(t, c.Members[0].StartAs(nil, previous.Path, "serve")) // The directory stays at that release's version.
 	conn := zktest.Connect(t, roomyTimeout, c.Addrs()...)
 	_, err = conn.Create("/persistent", nil, zk.FlagPersistent, zk.WorldACL(zk.PermAll))
 	check(t, err)
