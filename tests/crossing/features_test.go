@@ -92,7 +92,7 @@ func lock(how client.LockOptions) func(*actor) error {
 		if err != nil {
 			return err
 		}
-		a.promiseExclusion(held.Path)
+		a.promiseHolding(held.Path)
 		if isNew {
 			a.at(reaped, func() error {
 				if a.needed[a.path] {
@@ -118,20 +118,17 @@ func lock(how client.LockOptions) func(*actor) error {
 	}
 }
 
-// promiseExclusion promises that the entry of a lock stays during its use, and keeps out a rival that uses holt's lock.
-func (a *actor) promiseExclusion(entry string) {
+// promiseHolding promises that an entry holds the lock during its use. The check only reads, because a rival's request could itself
+// change the lifetime of the lock's znode. The cells with two locks show that a holder excludes others.
+func (a *actor) promiseHolding(entry string) {
 	a.ofLocks[a.path] = true
 	a.ofLocks[entry] = true
 	a.at(inUse, func() error {
-		if a.znode(entry) == nil {
-			return fmt.Errorf("%w: %s has been deleted", vanished, entry)
+		state, err := a.readLock(a.path)
+		if err == nil && !slices.ContainsFunc(state.Holders, func(p wire.LockPlace) bool { return p.Path == entry }) {
+			return fmt.Errorf("%w: %s is not among the holders %+v", lapsed, entry, state.Holders)
 		}
-		return a.withSession(func(s *client.Session) error {
-			if _, err := s.Lock(a.ctx, a.path, client.LockOptions{Try: true}); !errors.Is(err, client.Locked) {
-				return fmt.Errorf("%w: a rival's request returned %v, want %v", lapsed, err, client.Locked)
-			}
-			return nil
-		})
+		return err
 	})
 }
 
@@ -196,7 +193,7 @@ func (a *actor) zookeeperLock(prefix string) error {
 	if err != nil {
 		return errors.Join(err, a.zk.Delete(entry, -1))
 	}
-	a.promiseExclusion(entry)
+	a.promiseHolding(entry)
 	a.at(stopping, func() error { return a.zk.Delete(entry, -1) })
 	return nil
 }

@@ -2,10 +2,12 @@ package crossing
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"fmt"
 	"log"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -18,6 +20,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/client"
+	"holt/httpapi/wire"
 	"holt/internal/service"
 	"holt/internal/service/login"
 	"holt/internal/zookeeper/server"
@@ -144,6 +147,21 @@ func (w *world) znode(path string) *znode.Znode {
 	state, err := w.node.State()
 	w.check(err)
 	return state.Tree.Get(znode.MustPath(path))
+}
+
+// readLock returns the queue of a lock, for which the Go client has no call.
+func (w *world) readLock(path string) (state wire.Lock, err error) {
+	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, w.url+"/v1/locks"+path, nil)
+	w.check(err)
+	req.SetBasicAuth(owner, owner)
+	res, err := http.DefaultClient.Do(req)
+	w.check(err)
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return state, fmt.Errorf("reading the lock %s: %s", path, res.Status)
+	}
+	err = json.UnmarshalRead(res.Body, &state)
+	return state, err
 }
 
 // holt runs a subcommand as the owner, and returns its standard output.
