@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
@@ -11,7 +13,6 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
 	"holt/httpapi/wire"
-	"holt/raftfsm/acl"
 	"holt/tests/harness"
 )
 
@@ -90,7 +91,8 @@ func TestWorkersInAllLanguagesGiveUpAtOnceWhileTheLeaderIsKilled(t *testing.T) {
 	})
 
 	data := map[string]string{} // by the item's path
-	closed := "digest:" + acl.DigestOf("worker", "secret").Name + ":cdrw"
+	digest := sha256.Sum256([]byte("worker:secret"))
+	closed := "digest:worker:" + base64.StdEncoding.EncodeToString(digest[:]) + ":cdrw"
 	feed := func() {
 		for range 3 * len(programs) {
 			text := fmt.Sprint("job-", len(data))

@@ -65,7 +65,8 @@ func useQueue(ctx context.Context, c *api.ClientWithResponses) error {
 	if err != nil || claim.JSON200 == nil || claim.JSON200.Id != added.JSON201.Id {
 		return fmt.Errorf("claiming an item: %v, %+v", err, claim)
 	}
-	finished, err := c.DeleteItemWithResponse(ctx, claim.JSON200.Path[1:], &api.DeleteItemParams{FencingToken: claim.JSON200.FencingToken})
+	token := &api.DeleteItemParams{FencingToken: &claim.JSON200.FencingToken}
+	finished, err := c.DeleteItemWithBodyWithResponse(ctx, claim.JSON200.Path[1:], token, "application/octet-stream", http.NoBody)
 	if err != nil || finished.StatusCode() != http.StatusNoContent {
 		return fmt.Errorf("finishing an item: %v, %+v", err, finished)
 	}
