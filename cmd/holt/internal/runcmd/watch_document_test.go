@@ -40,7 +40,8 @@ func newWatchedDocument(t *testing.T, source string) *watchedDocument {
 	}
 	t.Cleanup(c.Close)
 	c = c.WithSlashes(client.EscapeSlashes)
-	if _, err := c.PutDocument(t.Context(), "/app", source, client.DocumentOptions{}); err != nil {
+	options := client.DocumentOptions{Values: client.TextValues} // No key gets a type, so that a step can empty any of them.
+	if _, err := c.PutDocument(t.Context(), "/app", source, options); err != nil {
 		t.Fatal(err)
 	}
 	return &watchedDocument{Server: s, t: t, client: c, filter: documentFilter{client: c, root: "/app"}}
