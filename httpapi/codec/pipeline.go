@@ -39,6 +39,9 @@ func AppendRefusal(b []byte, p *wire.Problem, replayed bool) []byte {
 	if p.Done {
 		b = append(b, `,"done":true`...)
 	}
+	if p.Evicted {
+		b = append(b, `,"evicted":true`...)
+	}
 	b = appendOptional(b, `,"current_version":`, p.CurrentVersion)
 	b = appendOptional(b, `,"limit":`, p.Limit)
 	b = appendOptional(b, `,"size":`, p.Size)

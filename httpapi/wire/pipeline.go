@@ -46,6 +46,7 @@ type PipelineResult struct {
 	CurrentVersion *int64 `json:"current_version,omitempty"`
 	Reason         string `json:"reason,omitempty"`
 	Done           bool   `json:"done,omitempty"`
+	Evicted        bool   `json:"evicted,omitempty"`
 	Limit          *int64 `json:"limit,omitempty"`
 	Size           *int64 `json:"size,omitempty"`
 	Failed         *int   `json:"failed,omitempty"`

@@ -326,7 +326,9 @@ func (s *Service) ExpireSession(ctx context.Context, c *Caller, ref SessionRef, 
 
 func (s *Service) endSession(ctx context.Context, c *Caller, key string, ref SessionRef, op znode.Op) (*znode.Result, error) {
 	res, err := s.Write(ctx, c, key, op)
-	if err == nil && res.Code == znode.SessionExpired {
+	// A client that closes only the stand-in for its session must still learn that the session had ended before.
+	closedStandIn := err == nil && res.Code == znode.OK && ref.Key != nil && res.Ops[0].Session.IsStandIn()
+	if closedStandIn || err == nil && res.Code == znode.SessionExpired {
 		e := s.SessionEnded(ref, res.Zxid)
 		e.Replayed = res.Replayed
 		return nil, e

@@ -69,6 +69,7 @@ type trial struct {
 	group      map[string]string // the current members
 	written    map[string]bool   // each NAME=DATA that the group has had
 	candidates map[string]string // the data of the trial's own candidates, by fencing token
+	campaigned string            // the data of the latest of them
 	elections  int
 	handled    string // the current data at handledPath
 }
@@ -368,8 +369,13 @@ func (r *trial) restoreUnnoticed() func() {
 }
 
 func (r *trial) restore() {
-	_, err := r.direct.Restore(r.t.Context(), bytes.NewReader(r.backup), true)
+	restored, err := r.direct.Restore(r.t.Context(), bytes.NewReader(r.backup), true)
 	check(r.t, err)
+	// A candidate of the trial keeps leading with a new token, until its session is closed.
+	r.candidates[strconv.FormatUint(restored.Zxid, 10)] = r.campaigned
+	if err := r.session.Close(r.t.Context()); client.CodeOf(err) != client.SessionExpired {
+		r.t.Fatalf("Close() after a restore = %v, want session_expired", err)
+	}
 	r.session = openSession(r.t, r.direct)
 	r.values = append(r.values, "0")
 	r.handled = "0"
@@ -386,6 +392,7 @@ func (r *trial) campaign() *client.Held {
 	held, err := r.session.Election(electionPath).Campaign(r.t.Context(), []byte(data))
 	check(r.t, err)
 	r.candidates[strconv.FormatUint(held.Token, 10)] = data
+	r.campaigned = data
 	return held
 }
 
