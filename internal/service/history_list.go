@@ -198,29 +198,31 @@ func (l *changeLister) lastUnreadableDeletion(t znode.Timeline) znode.Zxid {
 	return 0
 }
 
-// resumeAt returns the index of the newest change of t that the page may contain, and the zxid that replaced or deleted the
-// version at that index. If no policy has changed since, any later zxid serves as well.
-func (l *changeLister) resumeAt(t znode.Timeline) (start int, ended znode.Zxid) {
-	before := l.query.Before
-	if before == nil || l.query.Deleted { // Only the newest deletion counts, even if an earlier page has listed it.
-		return t.Len() - 1, l.view.Zxid
-	}
-	start = t.Search(znode.AtZxid(before.Zxid))
-	for i := start + 1; i < t.Len(); i++ {
+// cursorAt returns a cursor that examines change i of t next.
+func (l *changeLister) cursorAt(t znode.Timeline, i int, hidden znode.Zxid) changeCursor {
+	return changeCursor{timeline: t, hidden: hidden, next: i, ended: l.endOfVersion(t, i)}
+}
+
+// endOfVersion returns the zxid that replaced or deleted version i of t. If no policy has changed since, any later zxid serves as well.
+func (l *changeLister) endOfVersion(t znode.Timeline, i int) znode.Zxid {
+	for i++; i < t.Len(); i++ {
 		if z := t.Moment(i).Zxid; !l.view.state.PoliciesChangedAfter(z) {
-			return start, z
+			return z
 		}
 		if c := t.Change(i); c.Deleted || endsValue(&c) {
-			return start, c.Zxid
+			return c.Zxid
 		}
 	}
-	return start, l.view.Zxid
+	return l.view.Zxid
 }
 
 // addCursor adds a cursor at the first change of t that the page may contain, if there is one.
 func (l *changeLister) addCursor(t znode.Timeline, hidden znode.Zxid) {
-	c := changeCursor{timeline: t, hidden: hidden}
-	c.next, c.ended = l.resumeAt(t)
+	start := t.Len() - 1
+	if before := l.query.Before; before != nil && !l.query.Deleted { // Only the newest deletion counts, even if an earlier page has listed it.
+		start = t.Search(znode.AtZxid(before.Zxid))
+	}
+	c := l.cursorAt(t, start, hidden)
 	isTooOld := l.bound != nil && c.next >= 0 && t.Moment(c.next).Zxid < l.bound.Zxid // This saves decoding a version.
 	if isTooOld || !l.advance(&c) {
 		return
