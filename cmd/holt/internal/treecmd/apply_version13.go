@@ -17,3 +17,8 @@ func dropEarlyDeclarations(ctx context.Context, c *client.Client, source *docume
 	declares := slices.ContainsFunc(plan.Steps, func(s document.Step) bool { return s.NewType.IsDeclared() && s.NewType != s.OldType })
 	return declares && cli.LacksDeclaredTypes(ctx, c) && source.DropDeclarations()
 }
+
+// dropEarlyACLGuards leaves out the checks of ACLs, which Apply cannot make yet and a member of the previous release refuses.
+func dropEarlyACLGuards(ctx context.Context, c *client.Client, options *document.GuardOptions) {
+	options.ACLs = options.ACLs && !cli.LacksDeclaredTypes(ctx, c)
+}
