@@ -67,6 +67,8 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 
 		"JSON values in a transaction, or in a line of a pipeline or an import": {wire.MaxJSONValues, wire.MaxOpValues},
 
+		"Keys of [evicted outcomes](guarantees.md#evicted-outcomes)": {znode.MinEvictedKeyLimit, znode.MaxEvictedKeys, znode.EvictedKeyReserve},
+
 		"Document in a request":  {MaxDocumentBodyBytes, service.MaxDocumentBytes},
 		"Document in a response": {service.MaxDocumentBytes},
 
