@@ -139,22 +139,35 @@ func TestLargeACLsAreSetInBatches(t *testing.T) {
 	expectRun(t, 0, "101 changed", "acl set -R /large "+entries)
 }
 
-// The item and the claim appear after the subcommand has listed the queue, and get its former ACL.
+// After the subcommand has listed the queue, an item appears and a claim is replaced. Both get the former ACL.
 func TestARecursiveChangeReachesTheItemsThatAppearMeanwhile(t *testing.T) {
 	for _, newACL := range []string{"auth::cdrwa", "user:heir:cdrwa"} {
 		s := serve(t)
 		ann := loginFlags(t, "ann")
-		expectRun(t, 0, "", "queue put /jobs first --acl auth::cdrwa,user:removed:r,world:anyone:c"+ann)
+		expectRun(t, 0, "", "queue put /jobs first --acl auth::cdrwa,user:removed:r,world:anyone:cd"+ann)
 		item := znode.CreateSequentialOp(znode.Prefix(znode.MustPath("/jobs/item-")), "late", znode.PersistentSequential)
 		claim := znode.CreateOp(znode.MustPath("/jobs/item-0000000000/taken"), "", znode.Persistent)
 		item.ItemACL, claim.ItemACL = true, true
-		beforeTxn(s, 1, func() { s.Apply(item, claim) })
+		s.Apply(claim)
+		beforeTxn(s, 1, func() { s.Apply(item, znode.DeleteOp(claim.Path), claim) })
 		expectRun(t, 0, "4 changed, 0 failed", "acl set --recursive /jobs "+newACL+ann)
 		state, _ := s.Node.State()
 		for n := range state.Tree.Subtree(znode.MustPath("/jobs")) {
 			if strings.Contains(n.ACL().Encoded(), "removed") {
 				t.Errorf("after a change to %s, %s still has its former ACL", newACL, n.Path())
 			}
+		}
+	}
+}
+
+func TestAnACLIsRefusedAtAnOpenLockWithItsRemedy(t *testing.T) {
+	serve(t)
+	ann := " --acl auth::cdrwa" + loginFlags(t, "ann")
+	expectRun(t, 0, "", "lock /l -- true")
+	for _, line := range []string{"lock /l" + ann + " -- true", "queue put /l job" + ann, "barrier raise /l" + ann, "once /l --every 1h" + ann + " -- true"} {
+		exit, _, message := holt(t.Context(), "", strings.Fields(line)...)
+		if exit == 0 || !strings.Contains(message, "'holt acl set'") || strings.Contains(message, "--limit") || strings.Contains(message, "another path") {
+			t.Errorf("holt %s: exit status %d, %q; want a refusal whose only remedy is holt acl set", line, exit, message)
 		}
 	}
 }

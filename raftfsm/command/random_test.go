@@ -109,6 +109,7 @@ func drawCreateOrPut(t *rapid.T, p znode.Path, data string, session bool) znode.
 	op.Parents = rapid.Bool().Draw(t, "parents")
 	op.ACL = drawACL(t)
 	op.ItemACL = op.Kind == znode.Create && op.ACL.IsOpen() && rapid.Bool().Draw(t, "item")
+	op.ForLock = op.Kind == znode.Create && op.Mode == znode.Container && data == "" && rapid.Bool().Draw(t, "for a lock")
 	op.MustPersist = op.Kind == znode.Put && op.Mode == znode.Persistent && rapid.Bool().Draw(t, "must persist")
 	return op
 }

@@ -11,6 +11,11 @@ const (
 	ClaimName  = "taken"
 )
 
+// isNumberedItem reports whether a name is one that a queue gives to its items.
+func isNumberedItem(name string) bool {
+	return strings.HasPrefix(name, ItemPrefix) && IsNumber(name[max(0, len(name)-numberDigits):])
+}
+
 // An attempt ends with the deletion of a claim, so an item that has lost a child counts as attempted. That is wrong if the child was
 // something else, such as the entry of a lock. From ItemRules on, an item whose first child is no claim is therefore marked until it
 // loses a claim. The mark is a value of the field emptied, which only containers need otherwise.

@@ -22,7 +22,8 @@ func TestOnlyAClaimThatEndsCountsAsAnAttempt(t *testing.T) {
 
 func TestALockBelowAFinishedItemCreatesNoPersistentItem(t *testing.T) {
 	r := newRigWithRules(t, NewestRules)
-	r.doInSession("ann", lockOp("/jobs/item-1/step"))
+	r.doInSession("ann", lockOp("/jobs/item-0000000001/step"), lockOp("/shop/item-42/stock"))
 	r.wantModeOf("/jobs", Persistent)
-	r.wantModeOf("/jobs/item-1", Container)
+	r.wantModeOf("/jobs/item-0000000001", Container)
+	r.wantModeOf("/shop/item-42", Persistent)
 }

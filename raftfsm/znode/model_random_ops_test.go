@@ -53,6 +53,7 @@ func drawCreateOrPut(t *rapid.T, model *naiveModel, p, data string, session bool
 	if model.newestRules {
 		op.ACL = drawACL(t)
 		op.ItemACL = op.Kind == Create && op.ACL.IsOpen() && rapid.Bool().Draw(t, "item")
+		op.ForLock = op.Kind == Create && m == Container && data == "" && rapid.Bool().Draw(t, "for a lock")
 		op.MustPersist = op.Kind == Put && m == Persistent && rapid.Bool().Draw(t, "must persist")
 	}
 	return op

@@ -10,7 +10,7 @@ import (
 
 // samplePaths returns so few paths that most ops interact. "!" sorts before "/", and "~" after it.
 func samplePaths() []string {
-	paths := []string{"/", "/item-", "/item-/taken", "/item-/b"}
+	paths := []string{"/", "/item-0000000009", "/item-0000000009/taken", "/item-0000000009/b"}
 	for _, a := range []string{"a", "a!", "a~"} {
 		paths = append(paths, "/"+a)
 		for _, b := range []string{"b", "c"} {

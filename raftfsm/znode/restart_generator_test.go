@@ -35,6 +35,7 @@ var opGenerators = map[Kind]opGenerator{
 		}
 		op.Parents, op.ACL, op.TTL = true, g.acl(), g.ttl(mode)
 		op.ItemACL = g.hasVersion14() && op.ACL.IsOpen()
+		op.ForLock = g.hasVersion14() && mode == Container && op.Data == ""
 		return op
 	}},
 	Put: {50, func(g *txnGenerator) Op {

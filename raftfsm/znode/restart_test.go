@@ -125,7 +125,7 @@ func (r *restartRun) useLockedPath() {
 	if session == nil {
 		return
 	}
-	p := pick(r.rng, "/locked", "/jobs/item-1", "/jobs/item-2")
+	p := pick(r.rng, "/locked", "/jobs/item-1", "/jobs/item-0000000002")
 	item := CreateOp(path(p), "job", Persistent)
 	item.Parents = true
 	lock := QueueOp(prefix(p+pick(r.rng, "/lock-", "/step/lock-")), "")
