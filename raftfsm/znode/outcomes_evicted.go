@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"iter"
 	"math"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -28,8 +27,6 @@ const (
 
 	// quotaBytesPerEvictedKey derives EvictedKeyLimit from the size limit, which follows the memory of the members.
 	quotaBytesPerEvictedKey = 32
-	// EvictedKeyBytes estimates the memory of one evicted key, including its index.
-	EvictedKeyBytes = 20
 )
 
 // EvictedKeyLimit returns the number of evicted keys from which the heaviest clients must wait.
@@ -135,6 +132,9 @@ func (c *keyChunk) redated(redate func(due int64) int64) keyChunk {
 // Len returns the number of records, some of which may have expired. A claim has two, and any other write one.
 func (e *EvictedKeys) Len() int { return e.count }
 
+// Bytes returns the size of the records in a snapshot.
+func (e *EvictedKeys) Bytes() int { return e.count * keyRecordBytes }
+
 // lenAt is like Len, but omits the chunks that a keyed write at the time now would drop.
 func (e *EvictedKeys) lenAt(now int64) int {
 	count := e.count
@@ -205,18 +205,32 @@ func (e *EvictedKeys) intact() bool {
 // keyPos locates a record. It is the number of its chunk, shifted by keyChunkShift, plus its index. No chunk has the number 0.
 type keyPos uint64
 
-// keysPerBucket is the average length of a chain at which the index grows.
-const keysPerBucket = 2
+// The index grows in a few large steps, each of which links all records again. It reaches its full size of 64 MiB with a million
+// keys, so that no write has to move more than those.
+const (
+	keysPerBucket   = 2 // the average length of a chain at which the index grows
+	keyBucketFactor = 16
+	minKeyBuckets   = 1 << 3
+	maxKeyBuckets   = 1 << 23
+)
+
+// keyBuckets returns the size of the index for a number of records. It is a power of two.
+func keyBuckets(count int) int {
+	buckets := minKeyBuckets
+	for buckets < maxKeyBuckets && count > keysPerBucket*buckets {
+		buckets *= keyBucketFactor
+	}
+	return buckets
+}
 
 // evictedKeyTable is the machine's mutable form of EvictedKeys. Its index is not part of the state, and never affects a result.
 //
 // A Go map would need three times the memory. Here, each bucket is a chain from its newest record to its oldest. A chain simply
-// ends at the first position in a dropped chunk, so expiry does no work on the index. The index grows by linear hashing, one
-// bucket at a time, so that no write has to move millions of keys.
+// ends at the first position in a dropped chunk, so expiry does no work on the index.
 type evictedKeyTable struct {
 	EvictedKeys
 	first keyPos     // the position of the oldest record
-	heads []keyPos   // the newest record of each bucket; never empty
+	heads []keyPos   // the newest record of each bucket
 	links [][]uint32 // by chunk and index, the distance to the previous record of the same bucket, or 0
 	seed  maphash.Seed
 }
@@ -225,7 +239,7 @@ type evictedKeyTable struct {
 func newEvictedKeyTable(e EvictedKeys) *evictedKeyTable {
 	e.full = slices.Clip(e.full) // Other machines may append to the same arrays.
 	e.tail.b = slices.Clip(e.tail.b)
-	t := &evictedKeyTable{EvictedKeys: e, first: keyChunkRecords, heads: make([]keyPos, e.count/keysPerBucket+1), seed: maphash.MakeSeed()}
+	t := &evictedKeyTable{EvictedKeys: e, first: keyChunkRecords, heads: make([]keyPos, keyBuckets(e.count)), seed: maphash.MakeSeed()}
 	for c := range e.chunks() {
 		start := t.first + keyPos(len(t.links))<<keyChunkShift
 		t.links = append(t.links, make([]uint32, c.len()))
@@ -240,12 +254,7 @@ func newEvictedKeyTable(e EvictedKeys) *evictedKeyTable {
 
 // bucket returns the bucket of a hash. The seed keeps a client from choosing keys that share a chain.
 func (t *evictedKeyTable) bucket(hash uint64) *keyPos {
-	mask := uint64(1)<<bits.Len(uint(len(t.heads)-1)) - 1
-	i := maphash.Comparable(t.seed, hash) & mask
-	if i >= uint64(len(t.heads)) { // The bucket has not been split yet.
-		i &= mask >> 1
-	}
-	return &t.heads[i]
+	return &t.heads[maphash.Comparable(t.seed, hash)&uint64(len(t.heads)-1)]
 }
 
 // locate returns the chunk of a position, counted from the first, and the index in it.
@@ -275,24 +284,6 @@ func (t *evictedKeyTable) chain(p keyPos) iter.Seq2[keyPos, keyRecord] {
 			}
 			p -= keyPos(distance)
 		}
-	}
-}
-
-// splitBucket adds a bucket to the index, and moves its records there from the bucket that held them so far.
-func (t *evictedKeyTable) splitBucket() {
-	type member struct {
-		pos  keyPos
-		hash uint64
-	}
-	source := len(t.heads) - 1<<(bits.Len(uint(len(t.heads)))-1)
-	members := make([]member, 0, 8*keysPerBucket)
-	for p, r := range t.chain(t.heads[source]) {
-		members = append(members, member{p, r.value})
-	}
-	t.heads[source] = 0
-	t.heads = append(t.heads, 0)
-	for _, m := range slices.Backward(members) {
-		t.link(m.pos, m.hash)
 	}
 }
 
@@ -326,8 +317,8 @@ func (t *evictedKeyTable) add(key [16]byte, due int64, claim Zxid, now int64) {
 	if claim != 0 {
 		t.push(keyRecord{value: uint64(claim), isClaim: true})
 	}
-	if t.count > keysPerBucket*len(t.heads) {
-		t.splitBucket()
+	if len(t.heads) < maxKeyBuckets && t.count > keysPerBucket*len(t.heads) {
+		*t = *newEvictedKeyTable(t.EvictedKeys)
 	}
 }
 
@@ -358,11 +349,11 @@ func (t *evictedKeyTable) push(r keyRecord) keyPos {
 // dropExpired drops the oldest chunks whose records have all expired. A chunk can have to wait for an older one, but not for
 // longer than OutcomeTime after its last record was added.
 func (t *evictedKeyTable) dropExpired(now int64) {
-	const shrinkFactor = 16 // Rebuilding the index takes time in proportion to the keys that remain.
+	const margin = 4 // keeps the index from shrinking and growing in turn
 	for t.count > 0 && t.chunk(0).last < secondsUp(now) {
 		t.dropFirstChunk()
 	}
-	if len(t.heads) > shrinkFactor*(t.count+1) {
+	if len(t.heads) > keyBuckets(margin*t.count) {
 		*t = *newEvictedKeyTable(t.EvictedKeys)
 	}
 }

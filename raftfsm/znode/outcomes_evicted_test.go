@@ -188,8 +188,8 @@ func TestTheEvictedKeyTableMatchesAMap(t *testing.T) {
 		t.Errorf("the table had %d chunks, has %d, and intact() = %t; want at least 3, fewer, and true", mostChunks, table.numChunks(), table.intact())
 	}
 	table.dropExpired(now + OutcomeTime + 1000)
-	if table.Len() != 0 || len(table.heads) != 1 {
-		t.Errorf("after the expiry of all keys, the table has %d records and %d buckets, want 0 and 1", table.Len(), len(table.heads))
+	if table.Len() != 0 || len(table.heads) != minKeyBuckets {
+		t.Errorf("after the expiry of all keys, the table has %d records and %d buckets, want 0 and %d", table.Len(), len(table.heads), minKeyBuckets)
 	}
 }
 
@@ -261,6 +261,7 @@ func TestTheDecoderRejectsInvalidEvictedKeys(t *testing.T) {
 // the manual states, while a quiet client is always admitted.
 func TestAFloodOfKeysStaysWithinItsMemory(t *testing.T) {
 	tier.Long(t)
+	const documentedBytes = 340 << 20
 	heap := func() int {
 		var stats runtime.MemStats
 		runtime.GC()
@@ -295,8 +296,8 @@ func TestAFloodOfKeysStaysWithinItsMemory(t *testing.T) {
 		}
 	}
 	t.Logf("%d writes left at most %d keys in %d MiB", writes, mostKeys, mostHeap>>20)
-	if mostKeys < limit || mostKeys > limit+EvictedKeyReserve || mostHeap > (limit+EvictedKeyReserve)*EvictedKeyBytes {
-		t.Errorf("the flood left %d keys in %d bytes, want %d and at most the reserve more, with %d bytes each", mostKeys, mostHeap, limit, EvictedKeyBytes)
+	if mostKeys < limit || mostKeys > limit+EvictedKeyReserve || mostHeap > documentedBytes {
+		t.Errorf("the flood left %d keys in %d bytes, want %d and at most the reserve more, in %d bytes", mostKeys, mostHeap, limit, documentedBytes)
 	}
 }
 

@@ -96,7 +96,7 @@ func (s *State) Size() int64 { return s.LiveBytes() + s.Versions.Bytes() }
 // Footprint estimates the memory of the state, including its buffers. replaced is a running total of the memory that
 // transactions have replaced, so its difference between two states of one machine is the part that they do not share.
 func (s *State) Footprint() (size, replaced int64) {
-	return s.Size() + int64(s.Events.Bytes()+s.Outcomes.Bytes()+s.EvictedKeys.count*keyRecordBytes), s.replaced
+	return s.Size() + int64(s.Events.Bytes()+s.Outcomes.Bytes()+s.EvictedKeys.Bytes()), s.replaced
 }
 
 // changeOverhead estimates the memory that a change replaces in addition to a path and its data: a znode, an event, and a
