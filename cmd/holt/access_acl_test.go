@@ -170,4 +170,7 @@ func TestAnACLIsRefusedAtAnOpenLockWithItsRemedy(t *testing.T) {
 			t.Errorf("holt %s: exit status %d, %q; want a refusal whose only remedy is holt acl set", line, exit, message)
 		}
 	}
+	expectRun(t, 0, "", "create /made")
+	expectRun(t, 0, "", "barrier raise /made"+ann)
+	expectRun(t, 0, "", "once /made --every 1h"+ann+" -- true")
 }

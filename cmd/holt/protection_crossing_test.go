@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"strings"
 
@@ -41,8 +42,14 @@ func (w *protectedWorld) writeDocumentAt(top string, document object, given audi
 	case 1:
 		ok, _ = w.send("PUT /v1/documents"+top+query, toJSON(document))
 	default:
-		_, base := w.request(w.actor, "GET /v1/documents"+top+"?consistency=linearizable", "")
-		ok, _ = w.send("PATCH /v1/documents"+top+query, toJSON(object{"base": json.RawMessage(base), "document": document}))
+		_, read := w.request(w.actor, "GET /v1/documents"+top+"?consistency=linearizable", "")
+		base := object{}
+		if strings.HasPrefix(read, "{") {
+			w.check(json.Unmarshal([]byte(read), &base))
+		}
+		// The patch would remove the other keys, such as the znode of a lock that is held.
+		maps.DeleteFunc(base, func(key string, _ any) bool { return document[key] == nil })
+		ok, _ = w.send("PATCH /v1/documents"+top+query, toJSON(object{"base": base, "document": document}))
 	}
 	return ok
 }
