@@ -6,7 +6,6 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -37,18 +36,20 @@ func (s Settings) EvictedKeyLimit() int {
 	return int(min(max(s.QuotaBytes/quotaBytesPerEvictedKey, MinEvictedKeyLimit), MaxEvictedKeys))
 }
 
-// AdmitsKeyedWrite reports whether the client of txn may add an outcome. It calls now only if the limit may be reached.
+// AdmitsKeyedWrite reports whether the client of txn may add an outcome. now returns the time in milliseconds,
+// and is called only if the limit may be reached.
+//
 // At the EvictedKeyLimit, a client must wait if it has at least half as much of a well-filled table of outcomes as the
 // heaviest. The others continue within a reserve, and any client may use half of that to release its locks.
 //
 // The limit only protects memory and need not be exact, so it is checked before the proposal. That keeps a flood out of the log,
 // and lets a pipeline stop before the first write that has to wait.
-func (s *State) AdmitsKeyedWrite(txn *Txn, now func() time.Time) bool {
+func (s *State) AdmitsKeyedWrite(txn *Txn, now func() int64) bool {
 	limit := s.Settings.EvictedKeyLimit()
 	if s.EvictedKeys.count < limit {
 		return true
 	}
-	switch count := s.EvictedKeys.lenAt(max(now().UnixMilli(), s.Time)); {
+	switch count := s.EvictedKeys.lenAt(max(now(), s.Time)); {
 	case count < limit:
 		return true
 	case count >= limit+EvictedKeyReserve:

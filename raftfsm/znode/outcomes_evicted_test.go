@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
-	"time"
 
 	"holt/tests/tier"
 )
@@ -223,7 +222,7 @@ func TestOnlyTheHeaviestClientsWaitAtTheLimitOfEvictedKeys(t *testing.T) {
 		s := stateWith(test.keys, test.outcomes)
 		var admitted []string
 		admit := func(name, user string, op Op) {
-			if s.AdmitsKeyedWrite(&Txn{Ops: []Op{op}, Author: verifiedAuthor(user)}, func() time.Time { return time.UnixMilli(test.now) }) {
+			if s.AdmitsKeyedWrite(&Txn{Ops: []Op{op}, Author: verifiedAuthor(user)}, func() int64 { return test.now }) {
 				admitted = append(admitted, name)
 			}
 		}
@@ -274,7 +273,7 @@ func TestAFloodOfKeysStaysWithinItsMemory(t *testing.T) {
 	quiet := &Txn{Ops: []Op{check("/")}, Author: verifiedAuthor("quiet"), Once: &Once{}}
 	var writes, withFullTable, mostKeys, mostHeap int
 	for ms := int64(0); ms < 720_000; ms += 10 {
-		s, now := r.at(ms).State(), func() time.Time { return time.UnixMilli(ms) }
+		s, now := r.at(ms).State(), func() int64 { return ms }
 		if !s.AdmitsKeyedWrite(quiet, now) {
 			t.Fatalf("after %d ms, the quiet client must wait", ms)
 		}
