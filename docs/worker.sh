@@ -33,14 +33,27 @@ copy_acl='.may as $may | .acl as $all
 
 # record_result TASK STATUS fails if this worker counts as dead, because another may have the task.
 # The result gets the ACL of its task, unless that is hidden, in which case the task has not run.
+# An earlier result of the same name is deleted, because a put would keep its ACL.
 record_result() {
-	still_alive=$(holt_op check "$presence")
-	delete_task=$(holt_op delete "$inbox/$1")
-	write_result=$(holt_op put "$root/status/$1" "$2")
+	finish="$(holt_op check "$presence"), $(holt_op delete "$inbox/$1")"
+	create_result=$(holt_op create "$root/status/$1" "$2")
 	if [ -n "$acl" ]; then
-		write_result=$(printf '%s\n' "$write_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
+		create_result=$(printf '%s\n' "$create_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
 	fi
-	txn "$still_alive, $delete_task, $write_result" || holt_fail "the result of $1 is not confirmed"
+	delete_earlier=''
+	until holt_allow node_exists txn "$finish, $delete_earlier $create_result" && [ -z "$error" ]; do
+		if [ "$error" = node_exists ] && [ -z "$delete_earlier" ]; then
+			delete_earlier="$(holt_op delete "$root/status/$1"),"
+		elif [ "$error" = no_node ] && [ -n "$delete_earlier" ]; then
+			delete_earlier='' # Its reader may have just deleted the earlier result.
+		elif [ "$error" != outcome_unknown ] && txn "$finish"; then
+			# A task that stayed would run again and again.
+			printf 'the task has run, but its result %s is lost\n' "$root/status/$1" >&2
+			break
+		else
+			holt_fail "the result of $1 is not confirmed"
+		fi
+	done
 }
 
 holt_on_exit holt_close_session
@@ -58,8 +71,11 @@ while true; do
 	holt_watch_children "$inbox"
 	for task in $(field '.children[]'); do
 		acl=''
-		request "/acl$(escape_path "$inbox/$task")" && acl=$body &&
-			request "/znodes$(escape_path "$inbox/$task")" || [ "$error" = no_auth ]
+		if request "/acl$(escape_path "$inbox/$task")"; then
+			acl=$body
+			request "/znodes$(escape_path "$inbox/$task")" || true
+		fi
+		[ -z "$error" ] || [ "$error" = no_auth ]
 		exit_status=0
 		if [ -z "$error" ] && body_is_intact; then
 			command "$@" "$body" || exit_status=$?

@@ -108,16 +108,39 @@ func finish(ctx context.Context, session *client.Client, task, result string, da
 	if err != nil {
 		return err
 	}
-	_, err = session.Txn(ctx, []wire.Op{
-		client.DeleteOp(task, client.Any()),
-		client.CreateOp(result, run(path.Base(task), data), client.Making{Parents: true, ACL: acl}),
-	})
-	return err
+	return record(ctx, session, task, client.CreateOp(result, run(path.Base(task), data), client.Making{Parents: true, ACL: acl}))
 }
 
-// skipTask keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others.
+// record deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep.
+func record(ctx context.Context, session *client.Client, task string, createResult wire.Op) error {
+	deleteTask := client.DeleteOp(task, client.Any())
+	replace := false
+	for {
+		ops := []wire.Op{deleteTask}
+		if replace {
+			ops = append(ops, client.DeleteOp(createResult.Path, client.Any()))
+		}
+		_, err := session.Txn(ctx, append(ops, createResult))
+		switch {
+		case errors.Is(err, client.NodeExists) && !replace:
+			replace = true
+		case errors.Is(err, client.NoNode) && replace: // Its reader may have just deleted the earlier result.
+			replace = false
+		case err == nil || errors.Is(err, client.NoNode) || client.IsOutage(err):
+			return err
+		default: // A task that stayed would run again and again.
+			if _, err := session.Txn(ctx, []wire.Op{deleteTask}); err != nil {
+				return err
+			}
+			log.Printf("the task has run, but its result %s is lost: %v", createResult.Path, err)
+			return nil
+		}
+	}
+}
+
+// skipTask keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others.
 func skipTask(name string, err error) error {
-	if errors.Is(err, client.NoAuth) || errors.Is(err, client.InvalidACL) || errors.Is(err, client.NodeExists) {
+	if errors.Is(err, client.NoAuth) {
 		log.Printf("task %s is stuck: %v", name, err)
 	} else if !errors.Is(err, client.NoNode) {
 		return err

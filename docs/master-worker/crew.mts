@@ -37,20 +37,46 @@ async function runTasks(session: Session, inbox: string): Promise<void> {
   const finish = async (name: string, task: string) => {
     const acl = await copyAcl(`${inbox}/${name}`);
     const result = await run(name, task);
-    await session.transaction().delete(`${inbox}/${name}`).create(`${root}/status/${name}`, result, { parents: true, acl }).commit();
+    await record(session, `${inbox}/${name}`, `${root}/status/${name}`, result, acl);
   };
   for await (const tasks of assigned) {
     for (const [name, task] of tasks) await skipTask(name, finish(name, task));
   }
 }
 
-/** Keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others. */
+/** Deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep. */
+async function record(session: Session, task: string, status: string, result: string, acl: string[]): Promise<void> {
+  let replace = false;
+  while (true) {
+    const finish = session.transaction().delete(task);
+    if (replace) finish.delete(status);
+    try {
+      await finish.create(status, result, { parents: true, acl }).commit();
+      return;
+    } catch (error) {
+      if (!(error instanceof HoltError) || error instanceof Unavailable || error instanceof OutcomeUnknown) throw error;
+      if (error instanceof NodeExists && !replace) {
+        replace = true;
+      } else if (error instanceof NoNode && replace) {
+        replace = false; // Its reader may have just deleted the earlier result.
+      } else if (error instanceof NoNode) {
+        throw error;
+      } else {
+        await session.transaction().delete(task).commit(); // A task that stayed would run again and again.
+        console.warn(`the task has run, but its result ${status} is lost: ${error.message}`);
+        return;
+      }
+    }
+  }
+}
+
+/** Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others. */
 async function skipTask(name: string, step: Promise<unknown>): Promise<void> {
   try {
     await step;
   } catch (error) {
     if (error instanceof NoNode) return;
-    if (!(error instanceof HoltError) || !["no_auth", "invalid_acl", "node_exists"].includes(error.code)) throw error;
+    if (!(error instanceof HoltError) || error.code !== "no_auth") throw error;
     console.warn(`task ${name} is stuck: ${error.message}`);
   }
 }

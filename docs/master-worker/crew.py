@@ -42,9 +42,33 @@ def worker(client: holt.Client, root: str) -> None:
             with skipping_task(name):
                 acl = without_hidden_hashes(client.acl(f"{inbox}/{name}"))
                 result = run(name, task)
-                finish = session.transaction().delete(f"{inbox}/{name}")
-                finish.create(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
+                record(session, f"{inbox}/{name}", f"{root}/status/{name}", result, acl)
     sys.exit("the worker is no longer registered")
+
+
+def record(session: holt.Session, task: str, status: str, result: bytes, acl: list[str]) -> None:
+    """Deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep."""
+    replace = False
+    while True:
+        finish = session.transaction().delete(task)
+        if replace:
+            finish.delete(status)
+        try:
+            finish.create(status, result, parents=True, acl=acl).commit()
+            return
+        except (holt.Unavailable, holt.OutcomeUnknown):
+            raise
+        except holt.HoltError as error:
+            if isinstance(error, holt.NodeExists) and not replace:
+                replace = True
+            elif isinstance(error, holt.NoNode) and replace:  # Its reader may have just deleted the earlier result.
+                replace = False
+            elif isinstance(error, holt.NoNode):
+                raise
+            else:  # A task that stayed would run again and again.
+                session.transaction().delete(task).commit()
+                logging.warning("the task has run, but its result %s is lost: %s", status, error)
+                return
 
 
 def master(client: holt.Client, root: str) -> None:
@@ -98,13 +122,13 @@ def report_unreadable(client: holt.Client, directory: str, readable: holt.Live[d
 
 @contextlib.contextmanager
 def skipping_task(name: str) -> Iterator[None]:
-    """Keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others."""
+    """Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others."""
     try:
         yield
     except holt.NoNode:
         pass
     except holt.HoltError as error:
-        if error.code not in ("no_auth", "invalid_acl", "node_exists"):
+        if error.code != "no_auth":
             raise
         logging.warning("task %s is stuck: %s", name, error)
 

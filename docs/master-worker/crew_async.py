@@ -43,11 +43,35 @@ async def worker(client: holt.AsyncClient, root: str) -> None:
             with skipping_task(name):
                 acl = without_hidden_hashes(await client.acl(f"{inbox}/{name}"))
                 result = await run(name, task)
-                finish = session.transaction().delete(f"{inbox}/{name}")
-                await finish.create(f"{root}/status/{name}", result, parents=True, acl=acl).commit()
+                await record(session, f"{inbox}/{name}", f"{root}/status/{name}", result, acl)
     reporter.cancel()
     await stopper
     sys.exit("the worker is no longer registered")
+
+
+async def record(session: holt.AsyncSession, task: str, status: str, result: bytes, acl: list[str]) -> None:
+    """Deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep."""
+    replace = False
+    while True:
+        finish = session.transaction().delete(task)
+        if replace:
+            finish.delete(status)
+        try:
+            await finish.create(status, result, parents=True, acl=acl).commit()
+            return
+        except (holt.Unavailable, holt.OutcomeUnknown):
+            raise
+        except holt.HoltError as error:
+            if isinstance(error, holt.NodeExists) and not replace:
+                replace = True
+            elif isinstance(error, holt.NoNode) and replace:  # Its reader may have just deleted the earlier result.
+                replace = False
+            elif isinstance(error, holt.NoNode):
+                raise
+            else:  # A task that stayed would run again and again.
+                await session.transaction().delete(task).commit()
+                logging.warning("the task has run, but its result %s is lost: %s", status, error)
+                return
 
 
 async def master(client: holt.AsyncClient, root: str) -> None:
@@ -116,13 +140,13 @@ async def report_unreadable(
 
 @contextlib.contextmanager
 def skipping_task(name: str) -> Iterator[None]:
-    """Keeps a task that was withdrawn, or whose ACL or name is an obstacle, from stopping the others."""
+    """Keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others."""
     try:
         yield
     except holt.NoNode:
         pass
     except holt.HoltError as error:
-        if error.code not in ("no_auth", "invalid_acl", "node_exists"):
+        if error.code != "no_auth":
             raise
         logging.warning("task %s is stuck: %s", name, error)
 
