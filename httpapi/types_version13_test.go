@@ -110,3 +110,18 @@ func TestAWriteOfABatchKeepsTheTypeThatTheEarlierOnesLeave(t *testing.T) {
 		})
 	}
 }
+
+func TestTheStructureOfADocumentIsEnforcedOnlyAfterTheVersionIsRaised(t *testing.T) {
+	s := start(t)
+	raise := s.ResetBeforeDeclaredTypes()
+	s.do("PUT /v1/documents/app\n\n{a/b: 1, c/d: 1, list: [0.10000000000000001]}").is(200)
+	s.do("PUT /v1/documents/app?slashes=escape\n\ne/f: 1").is(200)
+	s.do("PUT /v1/documents/app\n\na: 2").is(200)
+	s.do("GET /v1/documents/app").wantBody(`{"a":{".":2,"b":1},"c":{"d":1},"e%2Ff":1,"list":"[0.10000000000000001]"}` + "\n")
+
+	raise()
+	s.do("PUT /v1/documents/app\n\nc: 2").fails(400, wire.BadArguments)
+	s.do("PUT /v1/documents/app\n\nc/d: 2").fails(400, wire.BadArguments)
+	s.do("PUT /v1/documents/app\nIdempotency-Key: once\n\nc/d: 2").fails(400, wire.BadArguments)
+	s.do("PATCH /v1/documents/app\n\n"+`{"base":{"c/d":1},"document":{"c":{"d":2}}}`).fails(400, wire.BadArguments)
+}

@@ -7,11 +7,44 @@ import (
 
 // This file serves only a cluster below znode.DeclaredTypeRules. Delete it once command.OldestVersion is 14.
 
+// version13 is the part of a Tree that lets it be written as in the previous release.
+type version13 struct {
+	slashError               error
+	allowsValuesOverMappings bool
+}
+
+// UndecidedSlashes replaces the default of Options.Slashes while the cluster's version is unknown. A key with a slash is split,
+// with a warning. From version 14 on, the caller must refuse a source that has a SlashError.
+const UndecidedSlashes Slashes = "undecided"
+
+func (b *Builder) postponeSlashError(f field) {
+	b.warnOfSlash(f)
+	if b.version13.slashError == nil {
+		b.version13.slashError = slashError(f)
+	}
+}
+
+// SlashError returns the error that UndecidedSlashes has kept Parse from returning, or nil.
+func (t *Tree) SlashError() error { return t.version13.slashError }
+
+// AllowValuesOverMappings makes the plans for the source only warn of a value in place of a mapping whose keys stay. It reports
+// whether they would have refused one until now.
+func (t *Tree) AllowValuesOverMappings() (wasRefused bool) {
+	wasRefused = !t.version13.allowsValuesOverMappings
+	t.version13.allowsValuesOverMappings = true
+	return wasRefused
+}
+
 // DropDeclarations makes the plans for the source declare no type. It reports whether they could have declared one.
 func (t *Tree) DropDeclarations() (hadAny bool) {
 	for i := range t.Znodes {
-		hadAny = hadAny || t.Znodes[i].declares
-		t.Znodes[i].declares = false
+		z := &t.Znodes[i]
+		hadAny = hadAny || z.declares
+		z.declares = false
+		if z.meant == znode.ListType && !spelling.IsListOf(z.Data, spelling.IsSafeNumber) {
+			z.imposed = znode.StringType // The previous release reads such a list as a string.
+			z.statesType = false
+		}
 	}
 	return hadAny
 }

@@ -11,11 +11,25 @@ import (
 
 // This file serves only a cluster below znode.DeclaredTypeRules. Delete it once command.OldestVersion is 14.
 
-// dropEarlyDeclarations keeps a document from declaring types that the cluster of v cannot store.
+// dropEarlyDeclarations keeps a document from declaring types that the cluster of v cannot store. As in the previous release,
+// its values may then also replace mappings.
 func (w *DocumentWrite) dropEarlyDeclarations(v View) {
 	if v.state.Rules < znode.DeclaredTypeRules {
 		w.Source.DropDeclarations()
+		w.Source.AllowValuesOverMappings()
 	}
+}
+
+// checkSlashes refuses the keys that document.UndecidedSlashes has let pass, unless the cluster of v still accepts them.
+func (w *DocumentWrite) checkSlashes(v View) error {
+	switch {
+	case v.state.Rules < znode.DeclaredTypeRules:
+	case w.Base != nil && w.Base.SlashError() != nil:
+		return v.errorAt(BadArguments, w.root(), "in the base: "+w.Base.SlashError().Error())
+	case w.Source.SlashError() != nil:
+		return v.errorAt(BadArguments, w.root(), w.Source.SlashError().Error())
+	}
+	return nil
 }
 
 // requireDeclaredTypes fails unless the cluster accepts a declared type, which this member may not have learned yet.
