@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -52,7 +53,7 @@ func TestRequestRevertsButNeverRepeatsARevert(t *testing.T) {
 }
 
 // The script of docs/guides/barriers.md names the missing hosts, counts no host twice, and lets a slow host pass after the others
-// have left.
+// have left. A host whose script is stopped by a signal no longer counts.
 func TestTheScriptWaitsForAllHosts(t *testing.T) {
 	t.Parallel()
 	needs.Program(t, "curl")
@@ -66,6 +67,15 @@ func TestTheScriptWaitsForAllHosts(t *testing.T) {
 		cmd.Stderr = log
 		check(t, cmd.Start())
 		return cmd, log
+	}
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
+		canceled, log := arrive("web-3")
+		harness.Eventually(t, time.Minute, "web-3 waits", func() bool { return log.Has("waiting for web-1 web-2\n") })
+		check(t, canceled.Process.Signal(signal))
+		err := canceled.Wait()
+		if status := m.Status("/v1/znodes/rounds/1/web-3"); err == nil || status != http.StatusNotFound {
+			t.Fatalf("after the signal %q, the script ended with %v and its znode has the status %d, want an error and 404", signal, err, status)
+		}
 	}
 	first, log := arrive("web-1")
 	harness.Eventually(t, time.Minute, "web-1 waits for two hosts", func() bool { return log.Has("waiting for web-2 web-3\n") })
