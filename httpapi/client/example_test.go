@@ -361,7 +361,7 @@ func ExampleClient_DocumentJSON() {
 		log.Fatal(err)
 	}
 	config["debug"] = true
-	if _, err := holt.PutDocument(ctx, "/app", config, client.DocumentOptions{Values: client.TypedValues, If: client.Tag(read.Tag)}); err != nil {
+	if _, err := holt.PutDocument(ctx, "/app", config, client.DocumentOptions{If: client.Tag(read.Tag)}); err != nil {
 		log.Fatal(err)
 	}
 

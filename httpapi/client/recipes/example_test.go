@@ -185,7 +185,7 @@ func ExampleLiveDocument() {
 		Host string `json:"host"`
 		Port int    `json:"port"`
 	}
-	if _, err := holt.PutDocument(ctx, "/app/db", Database{"db.internal", 6432}, client.DocumentOptions{Values: client.TypedValues}); err != nil {
+	if _, err := holt.PutDocument(ctx, "/app/db", Database{"db.internal", 6432}, client.DocumentOptions{}); err != nil {
 		log.Fatal(err)
 	}
 	var app struct {
