@@ -46,10 +46,6 @@ record_result() {
 			delete_earlier="$(holt_op delete "$root/status/$1"),"
 		elif [ "$error" = no_node ] && [ -n "$delete_earlier" ]; then
 			delete_earlier='' # Its reader may have just deleted the earlier result.
-		elif [ "$error" != outcome_unknown ] && txn "$finish"; then
-			# A task that stayed would run again and again.
-			printf 'the task has run, but its result %s is lost\n' "$root/status/$1" >&2
-			break
 		else
 			holt_fail "the result of $1 is not confirmed"
 		fi

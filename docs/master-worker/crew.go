@@ -126,21 +126,15 @@ func record(ctx context.Context, session *client.Client, task string, createResu
 			replace = true
 		case errors.Is(err, client.NoNode) && replace: // Its reader may have just deleted the earlier result.
 			replace = false
-		case err == nil || errors.Is(err, client.NoNode) || client.IsOutage(err):
+		default:
 			return err
-		default: // A task that stayed would run again and again.
-			if _, err := session.Txn(ctx, []wire.Op{deleteTask}); err != nil {
-				return err
-			}
-			log.Printf("the task has run, but its result %s is lost: %v", createResult.Path, err)
-			return nil
 		}
 	}
 }
 
 // skipTask keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others.
 func skipTask(name string, err error) error {
-	if errors.Is(err, client.NoAuth) {
+	if errors.Is(err, client.NoAuth) || errors.Is(err, client.InvalidACL) {
 		log.Printf("task %s is stuck: %v", name, err)
 	} else if !errors.Is(err, client.NoNode) {
 		return err

@@ -54,17 +54,12 @@ async function record(session: Session, task: string, status: string, result: st
       await finish.create(status, result, { parents: true, acl }).commit();
       return;
     } catch (error) {
-      if (!(error instanceof HoltError) || error instanceof Unavailable || error instanceof OutcomeUnknown) throw error;
       if (error instanceof NodeExists && !replace) {
         replace = true;
       } else if (error instanceof NoNode && replace) {
         replace = false; // Its reader may have just deleted the earlier result.
-      } else if (error instanceof NoNode) {
-        throw error;
       } else {
-        await session.transaction().delete(task).commit(); // A task that stayed would run again and again.
-        console.warn(`the task has run, but its result ${status} is lost: ${error.message}`);
-        return;
+        throw error;
       }
     }
   }
@@ -76,7 +71,7 @@ async function skipTask(name: string, step: Promise<unknown>): Promise<void> {
     await step;
   } catch (error) {
     if (error instanceof NoNode) return;
-    if (!(error instanceof HoltError) || error.code !== "no_auth") throw error;
+    if (!(error instanceof HoltError) || !["no_auth", "invalid_acl"].includes(error.code)) throw error;
     console.warn(`task ${name} is stuck: ${error.message}`);
   }
 }

@@ -56,19 +56,14 @@ def record(session: holt.Session, task: str, status: str, result: bytes, acl: li
         try:
             finish.create(status, result, parents=True, acl=acl).commit()
             return
-        except (holt.Unavailable, holt.OutcomeUnknown):
-            raise
-        except holt.HoltError as error:
-            if isinstance(error, holt.NodeExists) and not replace:
-                replace = True
-            elif isinstance(error, holt.NoNode) and replace:  # Its reader may have just deleted the earlier result.
-                replace = False
-            elif isinstance(error, holt.NoNode):
+        except holt.NodeExists:
+            if replace:
                 raise
-            else:  # A task that stayed would run again and again.
-                session.transaction().delete(task).commit()
-                logging.warning("the task has run, but its result %s is lost: %s", status, error)
-                return
+            replace = True
+        except holt.NoNode:
+            if not replace:
+                raise
+            replace = False  # Its reader may have just deleted the earlier result.
 
 
 def master(client: holt.Client, root: str) -> None:
@@ -128,7 +123,7 @@ def skipping_task(name: str) -> Iterator[None]:
     except holt.NoNode:
         pass
     except holt.HoltError as error:
-        if error.code != "no_auth":
+        if error.code not in ("no_auth", "invalid_acl"):
             raise
         logging.warning("task %s is stuck: %s", name, error)
 

@@ -59,19 +59,14 @@ async def record(session: holt.AsyncSession, task: str, status: str, result: byt
         try:
             await finish.create(status, result, parents=True, acl=acl).commit()
             return
-        except (holt.Unavailable, holt.OutcomeUnknown):
-            raise
-        except holt.HoltError as error:
-            if isinstance(error, holt.NodeExists) and not replace:
-                replace = True
-            elif isinstance(error, holt.NoNode) and replace:  # Its reader may have just deleted the earlier result.
-                replace = False
-            elif isinstance(error, holt.NoNode):
+        except holt.NodeExists:
+            if replace:
                 raise
-            else:  # A task that stayed would run again and again.
-                await session.transaction().delete(task).commit()
-                logging.warning("the task has run, but its result %s is lost: %s", status, error)
-                return
+            replace = True
+        except holt.NoNode:
+            if not replace:
+                raise
+            replace = False  # Its reader may have just deleted the earlier result.
 
 
 async def master(client: holt.AsyncClient, root: str) -> None:
@@ -146,7 +141,7 @@ def skipping_task(name: str) -> Iterator[None]:
     except holt.NoNode:
         pass
     except holt.HoltError as error:
-        if error.code != "no_auth":
+        if error.code not in ("no_auth", "invalid_acl"):
             raise
         logging.warning("task %s is stuck: %s", name, error)
 

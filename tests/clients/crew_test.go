@@ -344,24 +344,22 @@ func TestTheGuidesProgramsProtectAResultAndReportAnUnreadableTask(t *testing.T) 
 	})
 }
 
-// The test plays the master. A result replaces an earlier one together with its ACL, and a refused result only ends its task.
-func TestTheGuidesWorkersRunATaskOnceWhateverBecomesOfItsResult(t *testing.T) {
+// The test plays the master. A result replaces an earlier one together with its ACL.
+func TestTheGuidesWorkersRunATaskWithAReusedNameOnce(t *testing.T) {
 	t.Parallel()
 	forEachLanguage(t, func(t *testing.T, language string) {
 		w := newCrew(t, bin.NewMember(t, "a").Start().Ready().Alone())
-		log := w.start("worker", language)
+		w.start("worker", language)
 		w.awaitChildren("/crew/assign", 1)
 		inbox := "/crew/assign/" + w.children("/crew/assign")[0]
 		_, err := w.c.Txn(t.Context(), []wire.Op{
-			client.CreateOp("/crew/status/refused/child", nil, client.Making{Parents: true}),
-			client.CreateOp("/crew/status/reused", []byte("OLD"), client.Making{}),
-			client.CreateOp(inbox+"/refused", nil, client.Making{}),
+			client.CreateOp("/crew/status/reused", []byte("OLD"), client.Making{Parents: true}),
 			client.CreateOp(inbox+"/reused", []byte("new"), client.Making{ACL: "ip:127.0.0.0/8:r"}),
 		})
 		check(t, err)
 		_, err = w.c.Create(t.Context(), inbox+"/ultimate", nil, client.Persistent)
 		check(t, err)
-		w.submitted = 3
+		w.submitted = 2
 		w.awaitChildren("/crew/status", w.submitted)
 		result, err := w.c.Get(t.Context(), "/crew/status/reused", client.Local)
 		check(t, err)
@@ -373,9 +371,6 @@ func TestTheGuidesWorkersRunATaskOnceWhateverBecomesOfItsResult(t *testing.T) {
 		if left, repeats, exits := w.children(inbox), w.repeats(), w.exits.Load(); len(left) > 0 || repeats > 0 || exits > 0 {
 			t.Fatalf("the tasks %q are left after %d repeated runs and %d exits, want none of each", left, repeats, exits)
 		}
-		harness.Eventually(t, crewPatience, "the worker has named the lost result", func() bool {
-			return log.Has("its result /crew/status/refused is lost")
-		})
 	})
 }
 

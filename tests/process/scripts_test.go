@@ -920,25 +920,23 @@ func TestAWorkerSurvivesATaskThatItMayNotRead(t *testing.T) {
 	r.wantData("/crew/status/a-read-only", "0")
 }
 
-// The test plays the master. A result replaces an earlier one together with its ACL, and a refused result only ends its task.
-func TestAWorkerRunsATaskOnceWhateverBecomesOfItsResult(t *testing.T) {
+// The test plays the master. A result replaces an earlier one together with its ACL.
+func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
-	r.put("/crew/status/refused/child", "")
 	r.put("/crew/status/reused", "1")
 	worker := r.start("worker.sh", "/crew", "echo")
 	inbox := "/crew/assign/" + r.awaitChildren("/crew/assign", 1)[0].Name
-	r.put(inbox+"/refused", "first")
-	r.send(http.MethodPut, "/znodes"+inbox+"/reused?acl=ip:127.0.0.0/8:r", "second")
-	r.put(inbox+"/ultimate", "third")
-	r.awaitChildren("/crew/status", 3)
+	r.send(http.MethodPut, "/znodes"+inbox+"/reused?acl=ip:127.0.0.0/8:r", "first")
+	r.put(inbox+"/ultimate", "second")
+	r.awaitChildren("/crew/status", 2)
 	r.awaitChildren(inbox, 0)
 	r.wantData("/crew/status/reused", "0")
 	if got := r.send(http.MethodGet, "/acl/crew/status/reused", ""); strings.Contains(got, "world") {
 		t.Errorf("the result has the ACL %s, want that of its task", got)
 	}
-	if got := worker.stop("TERM").output(); got != "first\nsecond\nthird\n" {
+	if got := worker.stop("TERM").output(); got != "first\nsecond\n" {
 		t.Errorf("the worker printed %q, want each task once", got)
 	}
 }
