@@ -76,7 +76,7 @@ func TestFollowerThatCompactedPastTheLeadersPositionCatchesUp(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, short, other := c.Leader(), c.Followers()[0], c.Followers()[1]
 		c.Crash(short)
-		writeEntries(t, c, leader, 50)
+		writeEntries(t, c, leader, 80) // An append with the first of them may already wait for the connection.
 		c.Disk(short).SetFree(0)
 		lost := c.LoseResponse(short, 40, true)
 		c.Start(short)
