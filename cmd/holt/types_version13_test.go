@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
@@ -9,8 +10,11 @@ import (
 // This test covers cluster version 13. Delete it together with that version.
 
 func TestApplyEnforcesTheStructureOnlyAfterTheVersionIsRaised(t *testing.T) {
-	raise := serve(t).Node.ResetBeforeDeclaredTypes()
+	s := serve(t)
+	raise := s.Node.ResetBeforeDeclaredTypes()
+	unreachable := strings.Replace(s.URL, "http:", "https:", 1)
 	runTypeSteps(t, []typeStep{
+		{"apply /cfg - --timeout 300ms --endpoints " + unreachable, "a/b: 1", cli.ExitUnreachable, "use http://"},
 		{"apply /cfg -", "{a/b: 1, c/d: 1}", 0, "a slash splits a key into two levels"},
 		{"apply /cfg - --slashes escape", "e/f: 1", 0, "+ /cfg/e%2Ff"},
 		{"apply /cfg -", "a: 2", 0, "/cfg/a keeps children that the document lacks"},

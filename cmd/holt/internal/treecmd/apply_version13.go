@@ -34,7 +34,14 @@ func (cmd *Apply) parseAndCheckSlashes(ctx context.Context, con *cli.Console, na
 	if err != nil || tree.SlashError() == nil {
 		return tree, err
 	}
-	if c, err := cmd.Client(); err == nil && cli.LacksDeclaredTypes(ctx, c) {
+	c, err := cmd.Client()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.Cluster(ctx); client.IsOutage(err) { // The source may be right for that cluster.
+		return nil, err
+	}
+	if cli.LacksDeclaredTypes(ctx, c) {
 		return tree, nil
 	}
 	if name == cli.Stdio {
