@@ -32,20 +32,25 @@ copy_acl='.may as $may | .acl as $all
 	  else . + [{scheme: "auth", id: "", perms: $may}] end'
 
 # record_result TASK STATUS fails if this worker counts as dead, because another may have the task.
-# The result gets the ACL of its task, unless that is hidden, in which case the task has not run.
-# An earlier result of the same name is deleted, because a put would keep its ACL.
+# The result gets the ACL of a protected task, unless that is hidden, in which case the task has not run.
+# An earlier result of the same name is then deleted, because a put would keep its ACL.
 record_result() {
 	finish="$(holt_op check "$presence"), $(holt_op delete "$inbox/$1")"
-	create_result=$(holt_op create "$root/status/$1" "$2")
-	if [ -n "$acl" ]; then
-		create_result=$(printf '%s\n' "$create_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
+	if [ -z "$acl" ] || printf '%s\n' "$acl" | jq -e '.acl == [{scheme: "world", id: "anyone", perms: "cdrwa"}]' >/dev/null; then
+		txn "$finish, $(holt_op put "$root/status/$1" "$2")" || holt_fail "the result of $1 is not confirmed"
+		return
 	fi
+	create_result=$(holt_op create "$root/status/$1" "$2")
+	create_result=$(printf '%s\n' "$create_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
 	delete_earlier=''
 	until holt_allow node_exists txn "$finish, $delete_earlier $create_result" && [ -z "$error" ]; do
 		if [ "$error" = node_exists ] && [ -z "$delete_earlier" ]; then
 			delete_earlier="$(holt_op delete "$root/status/$1"),"
 		elif [ "$error" = no_node ] && [ -n "$delete_earlier" ]; then
 			delete_earlier='' # Its reader may have just deleted the earlier result.
+		elif [ "$error" = no_auth ] || [ "$error" = not_empty ]; then
+			printf 'task %s is stuck, because its result is refused\n' "$1" >&2
+			return 0
 		else
 			holt_fail "the result of $1 is not confirmed"
 		fi

@@ -108,10 +108,15 @@ func finish(ctx context.Context, session *client.Client, task, result string, da
 	if err != nil {
 		return err
 	}
-	return record(ctx, session, task, client.CreateOp(result, run(path.Base(task), data), client.Making{Parents: true, ACL: acl}))
+	output := run(path.Base(task), data)
+	if acl == "world:anyone:cdrwa" { // The put keeps the ACL of an earlier result.
+		_, err = session.Txn(ctx, []wire.Op{client.DeleteOp(task, client.Any()), client.PutOp(result, output, client.Making{Parents: true})})
+		return err
+	}
+	return record(ctx, session, task, client.CreateOp(result, output, client.Making{Parents: true, ACL: acl}))
 }
 
-// record deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep.
+// record deletes a protected task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep.
 func record(ctx context.Context, session *client.Client, task string, createResult wire.Op) error {
 	deleteTask := client.DeleteOp(task, client.Any())
 	replace := false
@@ -134,7 +139,7 @@ func record(ctx context.Context, session *client.Client, task string, createResu
 
 // skipTask keeps a task that was withdrawn, or whose ACL is an obstacle, from stopping the others.
 func skipTask(name string, err error) error {
-	if errors.Is(err, client.NoAuth) || errors.Is(err, client.InvalidACL) {
+	if errors.Is(err, client.NoAuth) || errors.Is(err, client.InvalidACL) || errors.Is(err, client.NotEmpty) {
 		log.Printf("task %s is stuck: %v", name, err)
 	} else if !errors.Is(err, client.NoNode) {
 		return err

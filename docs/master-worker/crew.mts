@@ -44,8 +44,12 @@ async function runTasks(session: Session, inbox: string): Promise<void> {
   }
 }
 
-/** Deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep. */
+/** Deletes a task and writes its result atomically. A put keeps an earlier ACL, so a protected result is created. */
 async function record(session: Session, task: string, status: string, result: string, acl: string[]): Promise<void> {
+  if (acl.join() === "world:anyone:cdrwa") {
+    await session.transaction().delete(task).put(status, result, { parents: true }).commit();
+    return;
+  }
   let replace = false;
   while (true) {
     const finish = session.transaction().delete(task);
@@ -71,7 +75,7 @@ async function skipTask(name: string, step: Promise<unknown>): Promise<void> {
     await step;
   } catch (error) {
     if (error instanceof NoNode) return;
-    if (!(error instanceof HoltError) || !["no_auth", "invalid_acl"].includes(error.code)) throw error;
+    if (!(error instanceof HoltError) || !["no_auth", "invalid_acl", "not_empty"].includes(error.code)) throw error;
     console.warn(`task ${name} is stuck: ${error.message}`);
   }
 }

@@ -47,7 +47,10 @@ def worker(client: holt.Client, root: str) -> None:
 
 
 def record(session: holt.Session, task: str, status: str, result: bytes, acl: list[str]) -> None:
-    """Deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep."""
+    """Deletes a task and writes its result atomically. A put keeps an earlier ACL, so a protected result is created."""
+    if acl == ["world:anyone:cdrwa"]:
+        session.transaction().delete(task).put(status, result, parents=True).commit()
+        return
     replace = False
     while True:
         finish = session.transaction().delete(task)
@@ -123,7 +126,7 @@ def skipping_task(name: str) -> Iterator[None]:
     except holt.NoNode:
         pass
     except holt.HoltError as error:
-        if error.code not in ("no_auth", "invalid_acl"):
+        if error.code not in ("no_auth", "invalid_acl", "not_empty"):
             raise
         logging.warning("task %s is stuck: %s", name, error)
 

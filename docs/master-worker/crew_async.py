@@ -50,7 +50,10 @@ async def worker(client: holt.AsyncClient, root: str) -> None:
 
 
 async def record(session: holt.AsyncSession, task: str, status: str, result: bytes, acl: list[str]) -> None:
-    """Deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep."""
+    """Deletes a task and writes its result atomically. A put keeps an earlier ACL, so a protected result is created."""
+    if acl == ["world:anyone:cdrwa"]:
+        await session.transaction().delete(task).put(status, result, parents=True).commit()
+        return
     replace = False
     while True:
         finish = session.transaction().delete(task)
@@ -141,7 +144,7 @@ def skipping_task(name: str) -> Iterator[None]:
     except holt.NoNode:
         pass
     except holt.HoltError as error:
-        if error.code not in ("no_auth", "invalid_acl"):
+        if error.code not in ("no_auth", "invalid_acl", "not_empty"):
             raise
         logging.warning("task %s is stuck: %s", name, error)
 

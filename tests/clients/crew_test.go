@@ -344,7 +344,7 @@ func TestTheGuidesProgramsProtectAResultAndReportAnUnreadableTask(t *testing.T) 
 	})
 }
 
-// The test plays the master. A result replaces an earlier one together with its ACL.
+// The test plays the master. A result replaces an earlier one, and is protected if its task or that result was.
 func TestTheGuidesWorkersRunATaskWithAReusedNameOnce(t *testing.T) {
 	t.Parallel()
 	forEachLanguage(t, func(t *testing.T, language string) {
@@ -355,18 +355,22 @@ func TestTheGuidesWorkersRunATaskWithAReusedNameOnce(t *testing.T) {
 		_, err := w.c.Txn(t.Context(), []wire.Op{
 			client.CreateOp("/crew/status/reused", []byte("OLD"), client.Making{Parents: true}),
 			client.CreateOp(inbox+"/reused", []byte("new"), client.Making{ACL: "ip:127.0.0.0/8:r"}),
+			client.CreateOp("/crew/status/private", nil, client.Making{ACL: "ip:127.0.0.0/8:rw"}),
+			client.CreateOp(inbox+"/private", []byte("open"), client.Making{}),
 		})
 		check(t, err)
 		_, err = w.c.Create(t.Context(), inbox+"/ultimate", nil, client.Persistent)
 		check(t, err)
-		w.submitted = 2
+		w.submitted = 3
 		w.awaitChildren("/crew/status", w.submitted)
-		result, err := w.c.Get(t.Context(), "/crew/status/reused", client.Local)
-		check(t, err)
-		got, err := w.c.ACL(t.Context(), "/crew/status/reused", client.Local)
-		check(t, err)
-		if string(result.Data) != "NEW" || len(got.ACL) != 1 || got.ACL[0].Scheme != "ip" {
-			t.Errorf("the result is %q with the ACL %v, want NEW with the ACL of its task", result.Data, got.ACL)
+		for name, want := range map[string]string{"reused": "NEW", "private": "OPEN"} {
+			result, err := w.c.Get(t.Context(), "/crew/status/"+name, client.Local)
+			check(t, err)
+			got, err := w.c.ACL(t.Context(), "/crew/status/"+name, client.Local)
+			check(t, err)
+			if string(result.Data) != want || len(got.ACL) != 1 || got.ACL[0].Scheme != "ip" {
+				t.Errorf("the result of %s is %q with the ACL %v, want %s with an ACL of the scheme ip", name, result.Data, got.ACL, want)
+			}
 		}
 		if left, repeats, exits := w.children(inbox), w.repeats(), w.exits.Load(); len(left) > 0 || repeats > 0 || exits > 0 {
 			t.Fatalf("the tasks %q are left after %d repeated runs and %d exits, want none of each", left, repeats, exits)

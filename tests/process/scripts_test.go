@@ -920,12 +920,13 @@ func TestAWorkerSurvivesATaskThatItMayNotRead(t *testing.T) {
 	r.wantData("/crew/status/a-read-only", "0")
 }
 
-// The test plays the master. A result replaces an earlier one together with its ACL.
+// The test plays the master. A result replaces an earlier one, and is protected if its task or that result was.
 func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
 	r.put("/crew/status/reused", "1")
+	r.send(http.MethodPut, "/znodes/crew/status/ultimate?acl=ip:127.0.0.0/8:rw", "1")
 	worker := r.start("worker.sh", "/crew", "echo")
 	inbox := "/crew/assign/" + r.awaitChildren("/crew/assign", 1)[0].Name
 	r.send(http.MethodPut, "/znodes"+inbox+"/reused?acl=ip:127.0.0.0/8:r", "first")
@@ -933,8 +934,11 @@ func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 	r.awaitChildren("/crew/status", 2)
 	r.awaitChildren(inbox, 0)
 	r.wantData("/crew/status/reused", "0")
-	if got := r.send(http.MethodGet, "/acl/crew/status/reused", ""); strings.Contains(got, "world") {
-		t.Errorf("the result has the ACL %s, want that of its task", got)
+	r.wantData("/crew/status/ultimate", "0")
+	for _, name := range []string{"reused", "ultimate"} {
+		if got := r.send(http.MethodGet, "/acl/crew/status/"+name, ""); strings.Contains(got, "world") {
+			t.Errorf("the result of %s has the ACL %s, want it to be protected", name, got)
+		}
 	}
 	if got := worker.stop("TERM").output(); got != "first\nsecond\n" {
 		t.Errorf("the worker printed %q, want each task once", got)
