@@ -14,7 +14,7 @@ func TestApplyEnforcesTheStructureOnlyAfterTheVersionIsRaised(t *testing.T) {
 	raise := s.Node.ResetBeforeDeclaredTypes()
 	unreachable := strings.Replace(s.URL, "http:", "https:", 1)
 	runTypeSteps(t, []typeStep{
-		{"apply /cfg - --timeout 300ms --endpoints " + unreachable, "a/b: 1", cli.ExitUnreachable, "use http://"},
+		{"apply /cfg - --endpoints " + unreachable, "a/b: 1", cli.ExitUnreachable, "use http://"},
 		{"apply /cfg -", "{a/b: 1, c/d: 1}", 0, "a slash splits a key into two levels"},
 		{"apply /cfg - --slashes escape", "e/f: 1", 0, "+ /cfg/e%2Ff"},
 		{"apply /cfg -", "a: 2", 0, "/cfg/a keeps children that the document lacks"},
