@@ -134,13 +134,9 @@ func TestAStepShowsTheClientsSessionsAndLocks(t *testing.T) {
 		f.wantAfter(f.release, "step", "group", "a=1")
 
 		f.holdAfterChange(m, "2")
+		put(t, m.Client(), f.root+"/group/a", "3") // The lock's entry is no member, but a step that waits for it shows this too.
 		f.ask("held", "lock", f.root+"/group")
-		var want []string
-		for child, err := range m.Client().AllChildren(t.Context(), f.root+"/group", client.ChildrenQuery{WithData: true}) {
-			check(t, err)
-			want = append(want, child.Name+"="+string(child.Data))
-		}
-		f.wantAfter(f.release, "step", "group", strings.Join(want, " "))
+		f.wantAfter(f.release, "step", "group", "a=3")
 	})
 }
 

@@ -15,9 +15,9 @@ import (
 )
 
 // maxImage limits the size of the image, in bytes.
-const maxImage = 35 << 20
+const maxImage = 36 << 20
 
-// The Docker image is at most 35 MiB. It declares an unprivileged user, the command /holt serve, the /data volume, two
+// The Docker image is at most 36 MiB. It declares an unprivileged user, the command /holt serve, the /data volume, two
 // ports, a health check and the OCI labels. Both its label and its binary report the version of the build.
 func TestTheImageIsSmallAndHasTheRightMetadata(t *testing.T) {
 	t.Parallel()

@@ -92,9 +92,11 @@ func TestTheRecipesThatMoveAnItemKeepItsACL(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	const entries = "world:anyone:cdrw\nuser:ann:a\n"
-	setAside := manualText(t, "guides/queues-with-curl.md", `(?s)(\$ check=.*?\$H/txn\n)`)
-	putBack := manualText(t, "guides/queues.md", `(\$ holt queue work /failed .*\n)`)
-	script := `holt queue put /chores secret --acl "$ENTRIES"
+	setAside := manualText(t, "guides/queues-with-curl.md", `(\$ claimed\(\) .*\n)`) +
+		manualText(t, "guides/queues-with-curl.md", `(\$ curl .*&to=/failed"\n)`)
+	putBack := manualText(t, "guides/queues.md", `(\$ holt queue retry /failed/.*\n)`)
+	script := `holt create /jobs
+		holt queue put /chores secret --acl "$ENTRIES"
 		curl -s -o claim -X POST "$H/claims/chores?ttl=10m"
 ` + regexp.MustCompile(`(?m)^\$ `).ReplaceAllString(setAside+putBack, "") + "holt acl get /jobs/item-0000000000"
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
