@@ -136,7 +136,7 @@ func TestMoveDuplicateAndUndoKeepACLs(t *testing.T) {
 	v.setACL("/team/readme", digestEntry("ann", "cdrwa"))
 	d.Fill("New path", "/late")
 	d.Click("button", "Move")
-	d.See("The ACL of /team/readme changed", "ACLs are kept")
+	d.See("/team/readme changed while this dialog was open", "ACLs are kept")
 	v.expect(http.StatusNotFound, "/late")
 	d.Click("button", "Move")
 	p.See("was moved to /late.")
