@@ -54,6 +54,21 @@ func TestOnceRunsOncePerPeriodByTheLeadersClock(t *testing.T) {
 	expect("", 3, "ran\n")
 }
 
+// The session of a run ends with a restore, but its program may need the rest of the lease to stop.
+func TestARestoreRecognizesARunOfOnce(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	put(e.server, "/job", "")
+	backup := e.server.State()
+	e.start("holt once /job --every 1ms -- sh program").Await("serving")
+	m := znode.FromState(e.server.State())
+	m.Restore(backup)
+	guard := m.State().Tree.Get(znode.MustPath("/job/running"))
+	if guard == nil || !m.State().Sessions.Get(guard.Owner()).IsStandIn() {
+		t.Errorf("after a restore, the guard of the run is %v, want an ephemeral of a stand-in", guard)
+	}
+}
+
 // holt once skips a job whose last run is still in progress, even after the period. It runs the job once the session of
 // that run has expired.
 func TestOnceSkipsWhileTheLastRunIsInProgress(t *testing.T) {

@@ -12,6 +12,14 @@ type Restored struct {
 	Policies *RestoredPolicies `json:"policies,omitempty"`
 	// StandIns is nil unless ephemerals of the ended sessions have stayed.
 	StandIns *StandIns `json:"stand_ins,omitempty"`
+	// Released is nil unless ephemerals that should have stayed have no place in the restored tree.
+	Released *ReleasedLocks `json:"released,omitempty"`
+}
+
+// ReleasedLocks lists the held locks and ZooKeeper ephemerals that a restore has deleted at once.
+type ReleasedLocks struct {
+	Paths []string `json:"paths"`          // at most 1,000
+	More  int      `json:"more,omitempty"` // the number of further paths
 }
 
 // StandIns describes the sessions that hold the locks, claims and ZooKeeper ephemerals of the sessions that a restore has ended.

@@ -5,10 +5,12 @@ import (
 	"strings"
 )
 
-// An item of a queue is a znode whose name begins with ItemPrefix. A worker's claim on it is the child ClaimName.
+// An item of a queue is a znode whose name begins with ItemPrefix. A worker's claim on it is the child ClaimName. That
+// child is a delay if its data begins with DelayMark.
 const (
 	ItemPrefix = "item-"
 	ClaimName  = "taken"
+	DelayMark  = "delayed: "
 )
 
 // isNumberedItem reports whether a name is one that a queue gives to its items.

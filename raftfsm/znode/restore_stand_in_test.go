@@ -2,6 +2,8 @@ package znode
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"testing"
 
@@ -137,8 +139,16 @@ func TestAStandInOmitsEphemeralsThatWouldChangeTheBackup(t *testing.T) {
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	closed, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.User, Name: "ann"}, Perms: acl.Read}})
 	mustApply(t, r.Machine, &Txn{Who: superuser, Ops: []Op{SetPolicyOp(path("/secret"), closed)}})
+	r.doInSession("ann", createEphemeral("/config/registration"))
+	held := r.lock("ann", "/config", "")
+	r.lock("bob", "/config", "")
+	before := r.State()
 	r.RestoreWithAccess(backup)
 	r.wantStandIn(zoo, "/blank/e")
+	want := []string{"/config/e", held, numbered + "/e", "/secret/e", "/taken"}
+	if got := r.State().ReleasedSince(before); !slices.Equal(got, want) {
+		t.Errorf("ReleasedSince() = %q, want %q", got, want)
+	}
 	if got := fmt.Sprint(pathsIn(r.tree.All())); got != "[/ /blank /taken /blank/e]" {
 		t.Errorf("the tree has %s, want the backup's znodes, /blank and /blank/e", got)
 	}
@@ -156,4 +166,55 @@ func TestWithStandInsReturnsTheEphemeralsOfEndedSessions(t *testing.T) {
 		t.Errorf("the stand-in is %+v, want the timeout %d and no ZooKeeper session", standIn, zoo.Timeout)
 	}
 	r.wantRoundTrip()
+}
+
+// A claim with a TTL lasts exactly as long as it would have without the restores, and loses its token. It replaces an older claim
+// or delay of the backup, and so does the claim of a session. Delays and other znodes with a TTL are undone.
+func TestARestoreKeepsRunningClaimsUntilTheyExpire(t *testing.T) {
+	r := standInRig(t)
+	claimOf := func(item string) string { return "/jobs/item-" + item + "/taken" }
+	claim := func(item, data string, ttl int64) Op {
+		op := createWithTTL(claimOf(item), ttl)
+		op.Data = data
+		return op
+	}
+	r.do(create("/jobs"))
+	for _, item := range []string{"new", "renewed", "again", "session", "postponed", "delayed", "expired"} {
+		r.do(createWith("/jobs/item-"+item, "job"))
+	}
+	r.do(claim("renewed", "running: a", 5000), claim("again", DelayMark, 2000), claim("session", DelayMark, 2000), claim("postponed", DelayMark, 90_000))
+	backup, ann := r.State(), r.owner("ann")
+
+	r.at(2000).do(claim("expired", "running: a", 1000))
+	r.at(4000).do(remove(claimOf("again")), remove(claimOf("session")), remove(claimOf("postponed")), create("/jobs/item-late"))
+	r.do(claim("new", "running: a", 5000), set(claimOf("renewed"), "running: a"), claim("again", "", 5000), claim("postponed", "", 5000))
+	r.do(claim("delayed", DelayMark+"failed", 5000), claim("late", "", 5000), createWithTTL("/jobs/note", 5000))
+	r.doInSession("ann", createEphemeral(claimOf("session")))
+	token := r.stat(claimOf("new")).Czxid
+
+	for _, now := range []int64{5000, 8000} {
+		r.at(now).Restore(backup)
+		got := map[string]int64{}
+		for n := range r.tree.Due(math.MaxInt64) {
+			got[n.Path().String()], _ = n.Due()
+		}
+		want := map[string]int64{claimOf("new"): 9000, claimOf("renewed"): 9000, claimOf("again"): 9000, claimOf("postponed"): 91_000}
+		if !maps.Equal(got, want) {
+			t.Errorf("after a restore at %d, the znodes expire at %v, want %v", now, got, want)
+		}
+		r.wantStandIn(ann, claimOf("session"))
+		r.wantRejected(BadVersion, claimOf("new"), check(claimOf("new"), exactly(AnyVersion, token)))
+		r.wantRoundTrip()
+	}
+}
+
+func TestARestoreKeepsTheGuardOfARunningJob(t *testing.T) {
+	r := standInRig(t)
+	r.do(create("/job"), createWith("/status", "web"))
+	backup, ann := r.State(), r.owner("ann")
+	r.doInSession("ann", set("/job", `{"host":"a"}`), createEphemeral("/job/running"), createEphemeral("/status/running"))
+	for range 2 {
+		r.Restore(backup)
+		r.wantStandIn(ann, "/job/running")
+	}
 }
