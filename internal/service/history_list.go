@@ -138,8 +138,9 @@ const cursorSlack = 2048
 
 // visit adds a cursor for t and, depending on the query, for its descendants. See changeCursor for hidden.
 func (l *changeLister) visit(t znode.Timeline, hidden znode.Zxid) {
-	changed := !l.isBeforePeriod(t.Moment(t.Len() - 1))
-	descends := (l.query.Recursive || l.query.Deleted) && t.HadChildren()
+	last := t.Moment(t.Len() - 1)
+	changed := !l.isBeforePeriod(last) && (l.bound == nil || last.Zxid >= l.bound.Zxid)
+	descends := (l.query.Recursive || l.query.Deleted) && (t.LatestHadChildren() || changed && t.HadChildren())
 	if !changed && !descends || slices.Contains(l.query.Exclude, t.Path()) || l.view.Require(t.Path(), acl.Read) != nil {
 		return
 	}
