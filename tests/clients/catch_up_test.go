@@ -200,9 +200,9 @@ func TestAParserMayWrite(t *testing.T) {
 	})
 }
 
-// A member before 0.23 lacks the route, so a step cannot know whether to wait, and does not. After a refusal that may pass,
+// If a proxy blocks the route, a step cannot know whether to wait, and does not. After a refusal that may pass,
 // or if the member no longer knows, it must wait.
-func TestAStepWaitsUnlessTheMembersLackTheRoute(t *testing.T) {
+func TestAStepWaitsUnlessAProxyBlocksTheRoute(t *testing.T) {
 	forFollowers(t, iterating, func(_ *testing.T, m *harness.Member, f *follower) {
 		respond := func(handler http.HandlerFunc) { f.gate.refusal.Store(&handler) }
 		refusals := []http.HandlerFunc{
@@ -222,7 +222,7 @@ func TestAStepWaitsUnlessTheMembersLackTheRoute(t *testing.T) {
 			f.wantAfter(f.release, "step", "group", "a=own")
 		}
 
-		respond(func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusNotFound, "no_route", "") })
+		respond(http.NotFound)
 		f.holdAfterChange(m, "last")
 		f.put("/elsewhere", "1")
 		f.want("step", "group", "a=last")

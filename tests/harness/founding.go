@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -39,8 +38,7 @@ func (c *Cluster) initAtFirstStart() {
 	c.Init()
 }
 
-// Init sends the request of 'holt cluster init', as the superuser if there is one. It changes nothing if the cluster serves clients, or
-// if all running members are of a release that needs no such step.
+// Init sends the request of 'holt cluster init', as the superuser if there is one. It changes nothing if the cluster serves clients.
 func (c *Cluster) Init() *Cluster {
 	c.t.Helper()
 	c.SkipInit()
@@ -50,22 +48,15 @@ func (c *Cluster) Init() *Cluster {
 			if m.bin != nil && !m.running() {
 				continue
 			}
-			switch err := m.requestInit(); {
-			case err == nil:
+			err := m.requestInit()
+			if err == nil {
 				return nil, true
-			case !lacksRoute(err):
-				failures = errors.Join(failures, err)
 			}
+			failures = errors.Join(failures, err)
 		}
 		return failures, failures == nil
 	})
 	return c
-}
-
-// lacksRoute reports whether err is the response of a release without POST /v1/cluster/init.
-func lacksRoute(err error) bool {
-	var refusal *client.Error
-	return errors.As(err, &refusal) && (refusal.Problem.Status == http.StatusNotFound || refusal.Problem.Status == http.StatusMethodNotAllowed)
 }
 
 func (m *Member) running() bool { return m.Process != nil && !m.Ended() }
