@@ -80,6 +80,8 @@ func (m *member) writeBundlePart(ctx context.Context, w *bytes.Buffer, topic str
 		return err
 	case diagnosis.TopicGoroutines:
 		return pprof.Lookup("goroutine").WriteTo(w, 0)
+	case diagnosis.TopicLeaks:
+		return pprof.Lookup("goroutineleak").WriteTo(w, 0)
 	case diagnosis.TopicHeap:
 		return pprof.Lookup("heap").WriteTo(w, 0)
 	case diagnosis.TopicCPU:

@@ -99,6 +99,7 @@ func TestADoctorBundleHasNoSecretsAndIsDeniedToOrdinaryUsers(t *testing.T) {
 	for name, want := range map[string]string{
 		"diagnosis.json": "two voters", "status.json": m.RaftAddr, "member-b/settings.env": "HOLT_LOG_LEVEL=debug\n", "member-b/metrics.txt": "holt_voters 2",
 		"member-b/recent.log": "msg=serving", "member-b/goroutines.pprof": "holt/raftfsm", "member-b/heap.pprof": "inuse_space", "member-b/cpu.pprof": "nanoseconds",
+		"member-b/goroutineleak.pprof": "goroutineleak",
 	} {
 		if !strings.Contains(files[name], want) {
 			t.Errorf("%s in the bundle has %d bytes and does not contain %q", name, len(files[name]), want)

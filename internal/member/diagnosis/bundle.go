@@ -24,9 +24,11 @@ const (
 	TopicGoroutines = "goroutines.pprof"
 	TopicHeap       = "heap.pprof"
 	TopicCPU        = "cpu.pprof"
+	TopicLeaks      = "goroutineleak.pprof"
 )
 
-var bundleTopics = []string{TopicSettings, TopicMetrics, TopicLog, TopicGoroutines, TopicHeap, TopicCPU}
+// TopicLeaks runs a garbage collection, which must neither show in the CPU profile nor use up the time of the other parts.
+var bundleTopics = []string{TopicSettings, TopicMetrics, TopicLog, TopicGoroutines, TopicHeap, TopicCPU, TopicLeaks}
 
 const (
 	// CPUProfileTime is how long a member profiles itself for TopicCPU.
