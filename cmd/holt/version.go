@@ -18,7 +18,7 @@ func (cmd *versionCmd) Run(con *cli.Console) error {
 }
 
 // release is the number of this release. Its source is package.json, which a test compares with it.
-const release = "0.23.0"
+const release = "0.24.0"
 
 // version overrides the result of versionOf. The builds of the packages and of the container image set it through the linker.
 var version string
