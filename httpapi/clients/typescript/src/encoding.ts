@@ -17,26 +17,11 @@ export function toText(data: Uint8Array): string {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(data); // Keep a byte order mark, which is part of the data.
 }
 
-/** The bytes that are converted in one call. An array with one element for each byte of a large value would take seconds to build. */
-const CHUNK_BYTES = 8192;
-
 export function toBase64(data: Data): string {
-  const bytes = toBytes(data);
-  let binary = "";
-  for (let i = 0; i < bytes.length; i += CHUNK_BYTES) {
-    binary += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(i, i + CHUNK_BYTES)) as string;
-  }
-  return btoa(binary);
-}
-
-function fromBase64(text: string): Uint8Array {
-  const binary = atob(text);
-  const bytes = new Uint8Array(binary.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
-  return bytes;
+  return toBytes(data).toBase64();
 }
 
 export function parseData({ data, encoding }: EncodedData): Uint8Array | undefined {
   if (data === undefined) return undefined;
-  return encoding === "base64" ? fromBase64(data) : toBytes(data);
+  return encoding === "base64" ? Uint8Array.fromBase64(data) : toBytes(data);
 }

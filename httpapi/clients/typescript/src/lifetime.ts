@@ -120,5 +120,5 @@ export function denialPause(earlierDenials: number): number {
 
 /** Returns 128 random bits in hexadecimal. */
 export function randomName(): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
