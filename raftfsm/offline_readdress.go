@@ -225,7 +225,7 @@ func (r *readdressing) writeLists() error {
 				list = append(list, m)
 			}
 		}
-		if err := writeMembers(filename.Join(r.dir, MembersFile), list); err != nil {
+		if err := guard.WriteJSON(filename.Join(r.dir, MembersFile), list); err != nil {
 			return err
 		}
 	}

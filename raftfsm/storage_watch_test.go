@@ -56,7 +56,9 @@ func TestDataWatcherReportsWhatWouldHarmTheNextStart(t *testing.T) {
 			defer f.Close()
 			tasks := background.NewList()
 			attempts := 0
-			w := newDataWatcher(&f.Storage, tasks.Logger(slog.DiscardHandler), func() { attempts++ })
+			w := newDataWatcher(&f.Storage, tasks.Logger(slog.DiscardHandler), watchedMember{
+				hasData: func() bool { return true }, takeSnapshot: func() { attempts++ },
+			})
 			storeSnapshot(t, f, 1)
 			noError(t, tt.mistake(f.Dir, storeSnapshot(t, f, 2)))
 			w.check()
@@ -77,6 +79,55 @@ func TestDataWatcherReportsWhatWouldHarmTheNextStart(t *testing.T) {
 			w.check()
 			if got := tasks.Failures(); len(got) != 0 {
 				t.Errorf("after another snapshot, Failures() = %v, want none", got)
+			}
+		})
+	}
+}
+
+func TestDataWatcherAdvisesARestoreOnlyIfNoOtherDataCouldBeLost(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hasData, volumeIsUsed bool
+		want                  string // a part of the advice, or of the error that stops the member
+		wantStop              bool
+	}{
+		"a used volume over no data": {volumeIsUsed: true, want: "start the member again", wantStop: true},
+		"a used volume over data":    {hasData: true, volumeIsUsed: true, want: "keep both directories"},
+		"a new volume over no data":  {want: "restart it if a volume was mounted"},
+		"a new volume over data":     {hasData: true, want: "restore that backup"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			volume := t.TempDir()
+			if tt.volumeIsUsed {
+				f, err := open(t, FolderConfig{Dir: volume, Name: "a", Members: threeMembers()})
+				noError(t, errors.Join(err, f.Close()))
+			}
+			f, err := open(t, FolderConfig{Dir: t.TempDir(), Name: "a", Members: threeMembers()})
+			noError(t, err)
+			defer f.Close()
+			noError(t, errors.Join(os.Rename(f.Dir, f.Dir+".hidden"), os.Rename(volume, f.Dir)))
+
+			var advice []string
+			tasks := background.NewList()
+			w := newDataWatcher(&f.Storage, tasks.Logger(slog.DiscardHandler), watchedMember{
+				hasData: func() bool { return tt.hasData },
+				stop:    func(err error) { advice = append(advice, err.Error()) },
+			})
+			w.check()
+			stopped := len(advice) > 0
+			for _, failure := range tasks.Failures() {
+				advice = append(advice, failure.Action)
+			}
+			if stopped != tt.wantStop || len(advice) != 1 || !strings.Contains(advice[0], tt.want) {
+				t.Errorf("the member stops: %t, with the advice %q; want %t and only %q", stopped, advice, tt.wantStop, tt.want)
+			}
+			if err := f.TrialWrite(nil); err == nil {
+				t.Error("TrialWrite() in the volume succeeded, want an error")
+			}
+
+			noError(t, errors.Join(os.RemoveAll(f.Dir), os.Rename(f.Dir+".hidden", f.Dir)))
+			w.check()
+			if got := tasks.Failures(); len(got) != 0 {
+				t.Errorf("once the directory is back, Failures() = %v, want none", got)
 			}
 		})
 	}

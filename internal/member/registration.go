@@ -18,7 +18,6 @@ import (
 	"holt/internal/base/setting"
 	"holt/internal/member/statefulset"
 	"holt/raftfsm"
-	"holt/raftfsm/guard"
 )
 
 const (
@@ -38,7 +37,7 @@ type registration struct {
 	self       raftfsm.Member // an empty address keeps the cluster's current value
 	voter      bool           // whether to join as a voter
 	isPod      bool           // the member never adds itself, because 'holt cluster resize' does
-	joinedFile string         // path of the marker file
+	markJoined func() error   // creates joinedFile
 	urls       []string       // members to contact in addition to those that the node knows
 	log        *slog.Logger
 	https      bool // the member's URL must use https, even if the cluster's record says http
@@ -62,12 +61,12 @@ type registrar interface {
 func (m *member) newRegistration() *registration {
 	r := &registration{
 		node: m.node, self: raftfsm.Member{Name: m.folder.Name, RaftAddr: m.cfg.RaftAdvertise, URL: m.cfg.URL}, voter: m.cfg.Voter,
-		joinedFile: filename.Join(m.folder.Dir, joinedFile), urls: m.cfg.Join, log: m.log,
+		markJoined: func() error { return m.folder.WriteFile(joinedFile, nil) }, urls: m.cfg.Join, log: m.log,
 		https: m.cfg.scheme() == "https", client: m.clientOf, isPod: m.cfg.inStatefulSet(),
 	}
 	if m.folder.Joined {
 		r.self = m.cfg.advertised(m.folder.Name)
-		_, err := os.Stat(r.joinedFile)
+		_, err := os.Stat(filename.Join(m.folder.Dir, joinedFile))
 		r.joining.Store(errors.Is(err, os.ErrNotExist))
 	}
 	for _, f := range m.folder.Members {
@@ -132,7 +131,7 @@ func (r *registration) pending() (*wire.NewMember, error) {
 	case !member:
 		return nil, nil // the member was removed, and the node logs that
 	case r.joining.Load():
-		if err := guard.WriteFile(r.joinedFile, nil); err != nil {
+		if err := r.markJoined(); err != nil {
 			return nil, err
 		}
 		r.joining.Store(false)

@@ -77,8 +77,8 @@ func TestAJoiningMemberRegistersUntilItIsListed(t *testing.T) {
 	node, mark := &fakeRegistrar{}, filepath.Join(t.TempDir(), joinedFile)
 	begin := func() *registration {
 		_, err := os.Stat(mark)
-		i := &registration{node: node, self: n2At("n2:7071", false).Member, voter: true, joinedFile: mark, urls: []string{"", s.URL},
-			log: slog.New(slog.DiscardHandler), client: client.New}
+		i := &registration{node: node, self: n2At("n2:7071", false).Member, voter: true, urls: []string{"", s.URL},
+			log: slog.New(slog.DiscardHandler), client: client.New, markJoined: func() error { return os.WriteFile(mark, nil, 0o600) }}
 		i.joining.Store(os.IsNotExist(err))
 		return i
 	}

@@ -3,7 +3,6 @@ package member
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -63,7 +62,12 @@ func (m *member) recordStop() {
 }
 
 func (m *member) saveStarts() {
+	dir, err := m.folder.OpenDir()
+	if err != nil {
+		return
+	}
+	defer dir.Close()
 	if b, err := json.Marshal(m.starts); err == nil {
-		_ = os.WriteFile(filename.Join(m.folder.Dir, startsFile), b, 0o600)
+		_ = dir.WriteFile(startsFile, b, 0o600)
 	}
 }

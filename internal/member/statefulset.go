@@ -264,7 +264,7 @@ func (m *member) addOtherPods(ctx context.Context) {
 	for {
 		err := m.addMissingPods(ctx)
 		if err == nil {
-			err = guard.WriteFile(marker, nil)
+			err = m.folder.WriteFile(foundedFile, nil)
 		}
 		if err == nil || ctx.Err() != nil {
 			return

@@ -5,20 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/internal/base/atomicfile"
 	"holt/internal/base/background"
 	"holt/internal/base/filename"
 	"holt/internal/base/textfile"
 	"holt/internal/service"
+	"holt/raftfsm"
 	"holt/raftfsm/znode"
 )
 
@@ -92,16 +90,18 @@ func (m *member) zooKeeperPort() wire.ZooKeeperPort {
 
 // listenForZooKeeper returns the listener of the ZooKeeper port.
 func (m *member) listenForZooKeeper() (net.Listener, error) {
-	staleFile := filename.Join(m.cfg.DataDir, staleImportFile)
 	if !m.cfg.ZooKeeperAwaitImport {
-		_ = os.Remove(staleFile) // The operator has decided to serve this tree.
+		if dir, err := m.folder.OpenDir(); err == nil {
+			_ = dir.Remove(staleImportFile) // The operator has decided to serve this tree.
+			dir.Close()
+		}
 		return bindZooKeeperPort(m.cfg.ZooKeeperAddr)
 	}
 	addr, err := net.ResolveTCPAddr("tcp", m.cfg.ZooKeeperAddr)
 	if err != nil {
 		return nil, err
 	}
-	m.deferredPort = newDeferredListener(addr, staleFile, m.log, func() znode.Zxid {
+	m.deferredPort = newDeferredListener(addr, m.folder, m.log, func() znode.Zxid {
 		state, err := m.node.State()
 		if err != nil {
 			return 0
@@ -129,23 +129,23 @@ func bindZooKeeperPort(addr string) (net.Listener, error) {
 //
 // Only one goroutine may call Accept.
 type deferredListener struct {
-	addr      *net.TCPAddr
-	imported  func() znode.Zxid // returns the zxid of the latest import or restore, or 0
-	stale     znode.Zxid        // the latest import after which the address was in use; it belongs to Accept
-	staleFile string            // stores stale
-	log       *slog.Logger
-	status    *background.Status
-	ctx       context.Context // done once Close is called
-	cancel    context.CancelFunc
+	addr     *net.TCPAddr
+	imported func() znode.Zxid // returns the zxid of the latest import or restore, or 0
+	stale    znode.Zxid        // the latest import after which the address was in use; it belongs to Accept
+	folder   *raftfsm.Folder   // stores stale in staleImportFile
+	log      *slog.Logger
+	status   *background.Status
+	ctx      context.Context // done once Close is called
+	cancel   context.CancelFunc
 
 	mu    sync.Mutex   // guards bound, and keeps a probe from colliding with another attempt to bind
 	bound net.Listener // nil until the address is bound
 }
 
-func newDeferredListener(addr *net.TCPAddr, staleFile string, log *slog.Logger, imported func() znode.Zxid) *deferredListener {
-	l := &deferredListener{addr: addr, imported: imported, staleFile: staleFile, log: log, status: background.Track(log, zooKeeperPortTask)}
+func newDeferredListener(addr *net.TCPAddr, folder *raftfsm.Folder, log *slog.Logger, imported func() znode.Zxid) *deferredListener {
+	l := &deferredListener{addr: addr, imported: imported, folder: folder, log: log, status: background.Track(log, zooKeeperPortTask)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if text, err := textfile.Read(staleFile, maxNoteBytes); err == nil {
+	if text, err := textfile.Read(filename.Join(folder.Dir, staleImportFile), maxNoteBytes); err == nil {
 		_, _ = fmt.Sscan(string(text), &l.stale) // The file is written atomically.
 	}
 	return l
@@ -182,10 +182,7 @@ func (l *deferredListener) takeOver(imported znode.Zxid) error {
 			return err
 		}
 		l.stale = imported
-		saveErr = atomicfile.Write(l.staleFile, func(w io.Writer) error {
-			_, err := fmt.Fprintln(w, uint64(imported))
-			return err
-		})
+		saveErr = l.folder.WriteFile(staleImportFile, fmt.Appendln(nil, uint64(imported)))
 	}
 	return errors.Join(fmt.Errorf("%s was in use by another process after the import, so the tree may be out of date", l.addr), saveErr)
 }

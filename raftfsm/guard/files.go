@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"holt/internal/base/dirsync"
 	"holt/internal/base/filename"
@@ -15,6 +16,8 @@ import (
 // its name is durable once the directory is synced. Unsynced changes are visible immediately and survive the death of
 // the process; only a power failure loses them.
 type files interface {
+	// OpenDir opens a directory in order to create files in it.
+	OpenDir(dir string) (*os.Root, error)
 	// Rename renames a file or directory within its parent directory, replacing any existing target.
 	Rename(from, to string) error
 	// SyncDir makes the entries of a directory durable.
@@ -24,6 +27,8 @@ type files interface {
 // osFiles implements files with the operating system's file system.
 type osFiles struct{}
 
+func (osFiles) OpenDir(dir string) (*os.Root, error) { return os.OpenRoot(dir) }
+
 func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osFiles) SyncDir(dir string) error {
@@ -31,6 +36,46 @@ func (osFiles) SyncDir(dir string) error {
 		return fmt.Errorf("sync directory: %w", err)
 	}
 	return nil
+}
+
+// ownFiles implements files for a directory that is in use. Another directory can take its name at any time, as when a volume is
+// mounted late. A write by name would then damage the data there, so ownFiles refuses it.
+type ownFiles struct {
+	files
+	check func() error // returns an error unless the name of the data directory still leads to it
+}
+
+// OpenDir checks the name after it has opened the directory, so the result cannot be a replacement.
+func (f ownFiles) OpenDir(dir string) (*os.Root, error) {
+	root, err := f.files.OpenDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.check(); err != nil {
+		return nil, errors.Join(err, root.Close())
+	}
+	return root, nil
+}
+
+func (f ownFiles) Rename(from, to string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	return f.files.Rename(from, to)
+}
+
+// createFile creates or empties the file at path, and opens it for reading and writing.
+func createFile(names files, path string) (*os.File, error) {
+	dir, err := names.OpenDir(filename.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	f, err := dir.OpenFile(filepath.Base(path), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok { // It lacks the directory.
+		return nil, &os.PathError{Op: "open", Path: path, Err: pathErr.Err}
+	}
+	return f, err
 }
 
 // makeDurable syncs the data directory and the snapshot directories. A process that was killed may have left directory
@@ -82,10 +127,20 @@ func readSmallFile(path string, limit int64) ([]byte, error) {
 	return b, err
 }
 
-// WriteFile atomically creates or replaces the file at path and returns once it is durable.
-func WriteFile(path string, b []byte) error { return writeFile(osFiles{}, path, b) }
+// OpenDir opens the data directory. It fails while another directory has taken its place.
+func (s *Store) OpenDir() (*os.Root, error) { return s.files.OpenDir(s.dir) }
 
-// WriteJSON encodes v as JSON, adds a checksum and writes the result like WriteFile.
+// WriteFile atomically creates or replaces a file of the data directory, and returns once it is durable. It fails like OpenDir.
+func (s *Store) WriteFile(name string, b []byte) error {
+	return writeFile(s.files, filename.Join(s.dir, name), b)
+}
+
+// WriteJSON is like WriteFile, but encodes v as JSON and adds a checksum.
+func (s *Store) WriteJSON(name string, v any) error {
+	return writeJSON(s.files, filename.Join(s.dir, name), v)
+}
+
+// WriteJSON is like Store.WriteJSON, for a directory in which no member is running.
 func WriteJSON(path string, v any) error { return writeJSON(osFiles{}, path, v) }
 
 func writeJSON(names files, path string, v any) error {
@@ -98,7 +153,7 @@ func writeJSON(names files, path string, v any) error {
 
 func writeFile(names files, path string, b []byte) error {
 	tmp := path + tmpSuffix
-	if err := writeSynced(tmp, b); err != nil {
+	if err := writeSynced(names, tmp, b); err != nil {
 		return err
 	}
 	if err := names.Rename(tmp, path); err != nil {
@@ -107,8 +162,8 @@ func writeFile(names files, path string, b []byte) error {
 	return names.SyncDir(filename.Dir(path))
 }
 
-func writeSynced(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+func writeSynced(names files, path string, b []byte) error {
+	f, err := createFile(names, path)
 	if err != nil {
 		return err
 	}

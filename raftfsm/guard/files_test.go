@@ -12,6 +12,7 @@ import (
 
 // volatileFiles simulates a file system on which a power loss undoes every rename whose directory has not been synced.
 type volatileFiles struct {
+	osFiles
 	killAtSync      bool        // the process is killed instead of syncing
 	syncsBeforeKill int         // number of syncs that succeed first
 	early           bool        // the process is killed instead of renaming

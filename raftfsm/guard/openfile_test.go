@@ -2,12 +2,16 @@ package guard
 
 import (
 	"errors"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 )
 
@@ -127,6 +131,121 @@ func TestAppendsContinueWhileTheNextStartWouldFindThem(t *testing.T) {
 			noError(t, store.CheckFiles())
 			noError(t, logs.StoreLogs(entries(1, 1, 1)))
 		})
+	}
+}
+
+// volume is a used data directory that can take the place of another, as if it were mounted over it.
+type volume struct {
+	t        *testing.T
+	dir      string
+	contents map[string]string
+}
+
+func newVolume(t *testing.T) *volume {
+	v := &volume{t: t, dir: filepath.Join(t.TempDir(), "volume")}
+	store, err := OpenStore(v.dir, testIdentity)
+	noError(t, err)
+	snaps, err := store.Snapshots(2, hclog.NewNullLogger())
+	noError(t, err)
+	noError(t, errors.Join(beginSnapshot(t, snaps, 1).Close(), beginSnapshot(t, snaps, 2).Close(), store.Close()))
+	v.contents = v.read()
+	return v
+}
+
+func beginSnapshot(t *testing.T, snaps *SnapFiles, index uint64) raft.SnapshotSink {
+	sink, err := snaps.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, nil)
+	noError(t, err)
+	return sink
+}
+
+func (v *volume) read() map[string]string {
+	contents, root := map[string]string{}, os.DirFS(v.dir)
+	noError(v.t, fs.WalkDir(root, ".", func(name string, _ fs.DirEntry, err error) error {
+		b, _ := fs.ReadFile(root, name) // A directory has only its name.
+		contents[name] = string(b)
+		return err
+	}))
+	return contents
+}
+
+func (v *volume) mountAt(dir string) {
+	noError(v.t, errors.Join(os.Rename(dir, dir+".hidden"), os.Rename(v.dir, dir)))
+	v.dir = dir
+}
+
+func (v *volume) wantUnchanged(after string) {
+	v.t.Helper()
+	if got := v.read(); !maps.Equal(got, v.contents) {
+		v.t.Errorf("%s has changed the directory that replaced the store's own, want it untouched", after)
+		v.contents = got
+	}
+}
+
+func TestAStoreDoesNotWriteIntoADirectoryThatHasReplacedItsOwn(t *testing.T) {
+	v := newVolume(t)
+	store, dir := compactedStore(t, osFiles{})
+	defer store.Close()
+	snaps, err := store.Snapshots(2, hclog.NewNullLogger())
+	noError(t, errors.Join(err, store.AddChecksums(nil)))
+	unfinished := beginSnapshot(t, snaps, 3)
+	v.mountAt(dir)
+	for name, write := range map[string]func() error{
+		"RefuseOlderPrograms()": store.RefuseOlderPrograms,
+		"WriteFile()":           func() error { return store.WriteFile("marker", nil) },
+		"WriteJSON()":           func() error { return store.WriteJSON("list.json", 1) },
+		"OpenDir()":             func() error { _, err := store.OpenDir(); return err },
+		"Shrink()":              store.Shrink,
+		"DropOlder()":           snaps.DropOlder,
+		"the end of a snapshot": unfinished.Close,
+		"a new snapshot": func() error {
+			_, err := snaps.Create(raft.SnapshotVersionMax, 4, 1, raft.Configuration{}, 1, nil)
+			return err
+		},
+	} {
+		if err := write(); err == nil {
+			t.Errorf("%s succeeded, want an error", name)
+		}
+		v.wantUnchanged(name)
+	}
+	if err := store.CheckFiles(); !errors.Is(err, ErrOtherDirectory) {
+		t.Errorf("CheckFiles() = %v, want %v", err, ErrOtherDirectory)
+	}
+
+	noError(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".hidden", dir), store.CheckFiles()))
+	if err := errors.Join(store.RefuseOlderPrograms(), store.Shrink(), beginSnapshot(t, snaps, 5).Close()); err != nil {
+		t.Errorf("once the directory is back, the writes fail with %v, want nil", err)
+	}
+}
+
+// mountingFiles calls mount before or after it opens a directory for the given time.
+type mountingFiles struct {
+	osFiles
+	step  int // counts down: each call has a step before and a step after it
+	mount func()
+}
+
+func (f *mountingFiles) OpenDir(dir string) (*os.Root, error) {
+	advance := func() {
+		f.step--
+		if f.step == 0 {
+			f.mount()
+		}
+	}
+	advance()
+	defer advance()
+	return os.OpenRoot(dir)
+}
+
+// A first start creates the journal and then the identity file, and a volume can be mounted during any of its syncs.
+func TestAFirstStartDoesNotWriteIntoAVolumeThatIsMountedMeanwhile(t *testing.T) {
+	for step := 1; step <= 4; step++ {
+		v, dir := newVolume(t), filepath.Join(t.TempDir(), "data")
+		store, err := openStore(&mountingFiles{step: step, mount: func() { v.mountAt(dir) }}, dir, testIdentity)
+		if err == nil {
+			store.Close()
+			t.Fatalf("with a mount at step %d, openStore() succeeded, want an error", step)
+		}
+		v.wantUnchanged("a first start")
 	}
 }
 

@@ -46,10 +46,17 @@ func (b *Bolt) Shrink() error {
 	if worth, err := b.worthShrinking(); !worth || err != nil {
 		return err
 	}
-	// Reopening a path that now names a copy would exchange the log and the vote for older ones.
+	// Reopening a path that now names a copy would exchange the log and the vote for older ones, and the rename would destroy
+	// the log of another directory. The path is checked again after each slow step, with a handle that outlasts b.file.
+	original, err := os.Open(b.path)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errShrinkAborted, err)
+	}
+	defer original.Close()
 	if err := checkOpenFile(b.file, b.path); err != nil {
 		return fmt.Errorf("%w: %w", errShrinkAborted, err)
 	}
+	names := ownFiles{b.files, func() error { return checkOpenFile(original, b.path) }}
 	if err := b.store.Close(); err != nil {
 		return err
 	}
@@ -58,8 +65,11 @@ func (b *Bolt) Shrink() error {
 		return err
 	}
 	replacement := b.path + replacementSuffix
-	small, smallFile, copyErr := compactInto(old, replacement)
+	small, smallFile, copyErr := compactInto(names, old, replacement)
 	if copyErr != nil {
+		if err := names.check(); err != nil {
+			return errors.Join(err, old.Close())
+		}
 		copyErr = errors.Join(copyErr, removeIfExists(replacement), old.Close())
 		reopened, file, err := openBoltStore(b.path)
 		if err != nil {
@@ -69,9 +79,9 @@ func (b *Bolt) Shrink() error {
 		b.file = file
 		return fmt.Errorf("%w: %w", errShrinkAborted, copyErr)
 	}
-	err = b.files.Rename(replacement, b.path)
+	err = names.Rename(replacement, b.path)
 	if err == nil {
-		err = b.files.SyncDir(filename.Dir(b.path))
+		err = names.SyncDir(filename.Dir(b.path))
 	}
 	if err != nil {
 		return errors.Join(err, small.Close(), old.Close())
@@ -93,7 +103,7 @@ func (b *Bolt) worthShrinking() (bool, error) {
 
 // compactInto durably copies a database to a new file and opens the copy, so that the copy is locked before it is
 // renamed.
-func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, *os.File, error) {
+func compactInto(names ownFiles, from *bbolt.DB, path string) (*raftboltdb.BoltStore, *os.File, error) {
 	if err := removeIfExists(path); err != nil {
 		return nil, nil, err
 	}
@@ -107,7 +117,7 @@ func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, *os.File, 
 	if err == nil {
 		err = to.Sync()
 	}
-	if err = errors.Join(err, to.Close()); err != nil {
+	if err = errors.Join(err, to.Close(), names.check()); err != nil {
 		return nil, nil, err
 	}
 	return openBoltStore(path)

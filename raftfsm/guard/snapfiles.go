@@ -20,7 +20,8 @@ type SnapFiles struct {
 	dir              string
 	retain           int
 	logger           hclog.Logger
-	checksumRequired func() bool // whether metadata without a checksum is damaged
+	checksumRequired func() bool  // whether metadata without a checksum is damaged
+	checkDir         func() error // see Store.CheckDir; the library writes and deletes by name
 }
 
 // NewSnapFiles returns a store that keeps up to retain snapshots in the given data directory.
@@ -35,12 +36,15 @@ func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, e
 	}
 	return &SnapFiles{
 		FileSnapshotStore: files, dir: filename.Join(folder, SnapshotDir), retain: retain, logger: logger,
-		checksumRequired: func() bool { return false },
+		checksumRequired: func() bool { return false }, checkDir: func() error { return nil },
 	}, nil
 }
 
 // Create starts a new snapshot, whose files are as private as the log.
 func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	if err := s.checkDir(); err != nil {
+		return nil, err
+	}
 	_, dirErr := os.Stat(s.dir)
 	inner, err := s.FileSnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil {
@@ -59,7 +63,7 @@ func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err != nil {
 		return nil, errors.Join(err, inner.Cancel(), os.RemoveAll(path+tmpSuffix))
 	}
-	sink := &fileSink{inner, path, state}
+	sink := &fileSink{SnapshotSink: inner, path: path, state: state, checkDir: s.checkDir}
 	if err := os.WriteFile(filename.Join(path+tmpSuffix, pendingMetaFile), nil, 0o600); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
@@ -80,6 +84,9 @@ func (s *SnapFiles) DropOlder() error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
+	if err := s.checkDir(); err != nil {
+		return err
+	}
 	for _, old := range list[1:] {
 		err = errors.Join(err, os.RemoveAll(filename.Join(s.dir, old.ID)))
 	}
@@ -98,15 +105,19 @@ type fileSink struct {
 	path string // the directory of the snapshot once it is complete
 	// state is a second handle on the state file, used to truncate it. After a failed write, the library deletes the
 	// file but leaves it open, so its space would not be released until the next garbage collection.
-	state *os.File
+	state    *os.File
+	checkDir func() error
 }
 
 // Close makes the snapshot durable. If that fails, it removes the snapshot, whose durability is then unknown.
 func (s *fileSink) Close() error {
+	if err := s.checkDir(); err != nil {
+		return errors.Join(err, s.Cancel()) // Only this snapshot has the name that Cancel removes.
+	}
 	if err := s.SnapshotSink.Close(); err != nil {
 		return s.clean(err)
 	}
-	err := addFileChecksum(osFiles{}, filename.Join(s.path, SnapshotMetaFile))
+	err := addFileChecksum(ownFiles{osFiles{}, s.checkDir}, filename.Join(s.path, SnapshotMetaFile))
 	if isCleanDiskFull(err) {
 		err = nil // The snapshot is needed to free space. Its checksum stays pending until the next start.
 	}

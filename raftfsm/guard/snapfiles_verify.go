@@ -90,6 +90,7 @@ func (s *Store) Snapshots(retain int, logger hclog.Logger) (*SnapFiles, error) {
 		return nil, err
 	}
 	snaps.checksumRequired = s.HasChecksums
+	snaps.checkDir = s.CheckDir
 	ids, err := snapshotIDs(snaps.dir)
 	for _, id := range ids {
 		path := filename.Join(snaps.dir, id)

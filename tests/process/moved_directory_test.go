@@ -60,3 +60,31 @@ func TestAMemberWithoutItsDirectoryAcknowledgesNoWrite(t *testing.T) {
 		}
 	}
 }
+
+// A member starts on the bare mount point of its volume, which then appears. It exits, so that its supervisor starts it on the volume.
+func TestAMemberWithoutDataExitsWhenItsVolumeIsMountedLate(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a")
+	m.Start().Ready()
+	c, volume := m.Client(), m.Dir+".volume"
+	if _, err := c.Put(t.Context(), "/config", []byte("kept"), client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	m.Signal(syscall.SIGTERM)
+	m.Exit(time.Minute)
+	if err := os.Rename(m.Dir, volume); err != nil {
+		t.Fatal(err)
+	}
+	m.Start().Ready()
+	if err := errors.Join(os.Rename(m.Dir, m.Dir+".hidden"), os.Rename(volume, m.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	// The systemd unit restarts a member after any failure but status 2.
+	if status := m.Exit(time.Minute); status == 0 || status == 2 || !strings.Contains(m.Log.String(), "start the member again") {
+		t.Errorf("the member exited with status %d, want one that causes a restart, and that advice:\n%s", status, m.Log)
+	}
+	m.Start().Ready()
+	if _, err := c.Get(t.Context(), "/config", client.Linearizable); err != nil {
+		t.Errorf("Get() after the restart = %v, want nil", err)
+	}
+}
