@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -125,27 +126,40 @@ func settingsOf(section *ini.Section) map[string]string {
 	return settings
 }
 
-func profileName() string { return cmp.Or(variable("AWS_PROFILE"), "default") }
+// chosenProfile returns the name of the profile that a variable selects, or "".
+func chosenProfile() string { return cmp.Or(variable("AWS_PROFILE"), variable("AWS_DEFAULT_PROFILE")) }
 
-// readProfile returns the settings of the selected profile in the AWS configuration file.
+func profileName() string { return cmp.Or(chosenProfile(), "default") }
+
+// namedSection returns a section such as [profile NAME]. AWS's tools quote a name that contains a space.
+func namedSection(file *ini.File, kind, name string) (section *ini.Section) {
+	for _, quote := range []string{"", `"`, `'`} {
+		if section = file.Section(kind + " " + quote + name + quote); len(section.Keys()) > 0 {
+			break
+		}
+	}
+	return section
+}
+
+// readProfile returns the settings of the selected profile. Those in the credentials file override the configuration file's.
 func readProfile() (map[string]string, error) {
 	file, err := readAWSFile("AWS_CONFIG_FILE", "config")
 	if err != nil {
 		return nil, err
 	}
-	profile := profileName()
-	section := file.Section("profile " + profile)
-	for _, quote := range []string{`"`, `'`} { // AWS's tools quote a name that contains a space.
-		if len(section.Keys()) == 0 {
-			section = file.Section("profile " + quote + profile + quote)
-		}
+	overrides, err := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
+	if err != nil {
+		return nil, err
 	}
+	profile := profileName()
+	section := namedSection(file, "profile", profile)
 	if profile == "default" && len(section.Keys()) == 0 {
 		section = file.Section(profile)
 	}
 	settings := settingsOf(section)
+	maps.Copy(settings, settingsOf(overrides.Section(profile)))
 	// An endpoint for S3 alone takes precedence. Ignoring it would send the backups to Amazon instead.
-	for _, line := range file.Section("services " + settings["services"]).Key("s3").NestedValues() {
+	for _, line := range namedSection(file, "services", settings["services"]).Key("s3").NestedValues() {
 		if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "endpoint_url" {
 			settings["endpoint_url"] = strings.TrimSpace(value)
 		}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"strings"
@@ -77,7 +76,7 @@ func (s *credentialSources) mayHaveRole() bool {
 	if variable("AWS_WEB_IDENTITY_TOKEN_FILE")+variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+variable("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "" {
 		return true
 	}
-	return !s.local && variable("AWS_PROFILE") == "" && !strings.EqualFold(variable("AWS_EC2_METADATA_DISABLED"), "true")
+	return !s.local && chosenProfile() == "" && !strings.EqualFold(variable("AWS_EC2_METADATA_DISABLED"), "true")
 }
 
 // Retrieve implements credentials.Provider.
@@ -94,11 +93,6 @@ func profileCredentials(c *credentials.CredContext) (credentials.Value, error) {
 	if err != nil {
 		return credentials.Value{}, err
 	}
-	file, err := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
-	if err != nil {
-		return credentials.Value{}, err
-	}
-	maps.Copy(profile, settingsOf(file.Section(profileName())))
 	id, secret := profile["aws_access_key_id"], profile["aws_secret_access_key"]
 	switch {
 	case (id == "") != (secret == ""):

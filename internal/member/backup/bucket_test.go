@@ -31,6 +31,7 @@ func openTestBucket(t *testing.T, handler http.HandlerFunc) Store {
 		"AWS_ENDPOINT_URL_S3": server.URL, "AWS_REGION": "test", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret",
 		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_PROFILE": "",
 		"AWS_WEB_IDENTITY_TOKEN_FILE": "", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "", "AWS_CONTAINER_CREDENTIALS_FULL_URI": "",
+		"AWS_DEFAULT_PROFILE": "",
 	} {
 		t.Setenv(name, value)
 	}
@@ -205,11 +206,12 @@ func TestTheRequestForTheRegionIsRetried(t *testing.T) {
 func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
 	t.Setenv("AWS_CONFIG_FILE", file)
-	t.Setenv("AWS_PROFILE", "")
+	useDefaultProfile(t)
 	for _, text := range []string{
 		"[default]\nendpoint_url = http://localhost:1\n",
 		"[profile default]\nendpoint_url = http://localhost:1\n",
 		"[default]\nendpoint_url = http://localhost:2\nservices = own\n\n[services own]\ns3 =\n  endpoint_url = http://localhost:1\n",
+		"[default]\nservices = a b\n\n[services 'a b']\ns3 =\n  endpoint_url = http://localhost:1\n",
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -220,10 +222,36 @@ func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 	}
 }
 
+// useDefaultProfile hides the user's choice of a profile, and the user's credentials file.
+func useDefaultProfile(t *testing.T) {
+	t.Setenv("AWS_PROFILE", "")
+	t.Setenv("AWS_DEFAULT_PROFILE", "")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+}
+
+func TestTheCredentialsFileOverridesTheEndpointAndTheRegion(t *testing.T) {
+	const config = "[profile a]\nendpoint_url = http://localhost:1\nregion = south\n[profile b]\nregion = east\n"
+	const overrides = "[a]\nendpoint_url = http://localhost:2\nregion = north\n"
+	for variable, text := range map[string]string{"AWS_CONFIG_FILE": config, "AWS_SHARED_CREDENTIALS_FILE": overrides} {
+		file := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv(variable, file)
+	}
+	t.Setenv("AWS_DEFAULT_PROFILE", "a")
+	for chosen, want := range map[string]string{"": "north http://localhost:2", "b": "east "} {
+		t.Setenv("AWS_PROFILE", chosen)
+		if profile, err := readProfile(); err != nil || profile["region"]+" "+profile["endpoint_url"] != want {
+			t.Errorf("with AWS_PROFILE=%s, readProfile() = %v, %v; want the region and endpoint %q", chosen, profile, err, want)
+		}
+	}
+}
+
 func TestAWSFilesAreReadInCommonEncodings(t *testing.T) {
 	for name, contents := range textfiletest.Forms("[default]\nregion = north # ours\naws_secret_access_key = sécret\n") {
 		t.Setenv("AWS_CONFIG_FILE", textfiletest.Write(t, contents))
-		t.Setenv("AWS_PROFILE", "")
+		useDefaultProfile(t)
 		if profile, err := readProfile(); err != nil || profile["region"] != "north" || profile["aws_secret_access_key"] != "sécret" {
 			t.Errorf("%s: readProfile() = %v, %v; want the region north and the secret sécret", name, profile, err)
 		}
