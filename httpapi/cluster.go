@@ -34,6 +34,11 @@ func (a *API) getCluster(req *request) error {
 
 // writeCluster responds with the cluster as this member knows it.
 func (req *request) writeCluster(status int) error {
+	return req.writeValue(status, req.describeCluster())
+}
+
+// describeCluster returns this member's view of the cluster, and sets the zxid of the response.
+func (req *request) describeCluster() *wire.Cluster {
 	s := req.api.cfg.Cluster.Status()
 	out := wire.Cluster{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
 	out.ClusterVersion, out.Lineage = s.ClusterVersion, s.Lineage.String()
@@ -43,7 +48,7 @@ func (req *request) writeCluster(status int) error {
 		out.Members = append(out.Members, m.of(&s))
 	}
 	req.setZxid(s.Zxid)
-	return req.writeValue(status, &out)
+	return &out
 }
 
 // of converts the member to its JSON form.

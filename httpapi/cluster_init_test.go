@@ -42,8 +42,9 @@ func TestInitEndsTheWaitWithOneWrite(t *testing.T) {
 		t.Error("the status of a new cluster lacks awaiting_init")
 	}
 	for attempt := range 2 {
-		if got := read[wire.Cluster](s.do("POST /v1/cluster/init").is(200)); got.AwaitingData || got.Zxid != 1 {
-			t.Errorf("attempt %d returned %+v, want a cluster that serves clients at zxid 1", attempt, got)
+		got := read[wire.Cluster](s.do("POST /v1/cluster/init").is(200))
+		if got.AwaitingData || got.Zxid != 1 || got.Initialized != (attempt == 0) {
+			t.Errorf("attempt %d returned %+v, want a cluster that serves clients at zxid 1, initialized only by attempt 0", attempt, got)
 		}
 		s.do("GET /v1/znodes/").is(200)
 		s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2"}}})

@@ -79,7 +79,7 @@ func TestAClusterServesAnEmptyTreeOnlyAfterInit(t *testing.T) {
 	}
 	wantExit(t, 0, "kept", "export", "/config", "--from-snapshot", backup)
 
-	wantExit(t, 0, "serves clients", "cluster", "init", "--timeout=2m", endpoints)
+	wantExit(t, 0, "initialized; the cluster serves clients", "cluster", "init", "--timeout=2m", endpoints)
 	if zxid := c.Zxid(); zxid > 1 {
 		t.Errorf("the initialized cluster is at zxid %d, want at most 1, so that the clients of the lost one reject it", zxid)
 	}
