@@ -94,7 +94,7 @@ func makeDurable(names files, dir string) error {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
 	for _, s := range all {
-		if s.IsDir() {
+		if s.IsDir() && !isStray(snapshots, s.Name()) { // Only root may open lost+found.
 			if err := names.SyncDir(filename.Join(snapshots, s.Name())); err != nil {
 				return err
 			}

@@ -242,6 +242,28 @@ func TestAUsedStoreWithoutAnIdentityFileIsRefused(t *testing.T) {
 	}
 }
 
+// unprivilegedFiles cannot open lost+found, like any user but root.
+type unprivilegedFiles struct{ osFiles }
+
+func (f unprivilegedFiles) SyncDir(dir string) error {
+	if filepath.Base(dir) == "lost+found" {
+		return os.ErrPermission
+	}
+	return f.osFiles.SyncDir(dir)
+}
+
+func TestTheSnapshotsMayHaveAVolumeOfTheirOwn(t *testing.T) {
+	dir := t.TempDir()
+	noError(t, os.MkdirAll(filepath.Join(dir, SnapshotDir, "lost+found"), 0o700))
+	for _, start := range []string{"first", "second"} {
+		store, err := openStore(unprivilegedFiles{}, dir, testIdentity)
+		if err != nil {
+			t.Fatalf("at the %s start, openStore() = %v, want nil", start, err)
+		}
+		noError(t, store.Close())
+	}
+}
+
 func TestOpenStoreRefusesADirectoryThatIsAlreadyOpen(t *testing.T) {
 	dir := usedDirectory(t)
 	store, err := OpenStore(dir, testIdentity)
