@@ -1,10 +1,15 @@
 package member
 
 import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"holt/httpapi/wire"
+	"holt/internal/base/setting"
 )
 
 // joinFrom copies the ID and the members of the cluster to join. It rejects a cluster of an old version, and a
@@ -32,6 +37,31 @@ func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
 		_, err := joinFrom(&wire.Cluster{ClusterID: "c1", ClusterVersion: version, Members: []wire.Member{local}}, false)
 		if (err != nil) != refused || refused && KindOf(err) != Misconfigured {
 			t.Errorf("at cluster version %d, joinFrom() = %v, want a configuration error: %t", version, err, refused)
+		}
+	}
+}
+
+func TestAMemberJoinsOnlyIfItCanHoldTheState(t *testing.T) {
+	for _, tt := range []struct {
+		name              string
+		own, state, limit int64
+		wantRefusal       bool
+	}{
+		{name: "a smaller member that the state fits", own: 500, state: 500, limit: 1000},
+		{name: "an equal member of a full cluster", own: 1000, state: 1010, limit: 1000},
+		{name: "a member that is too small", own: 499, state: 500, limit: 1000, wantRefusal: true},
+	} {
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("Holt-Zxid", "1")
+			fmt.Fprintf(w, `{"cluster_id":"c1","members":[],"state_bytes":%d,"quota_bytes":%d}`, tt.state, tt.limit)
+		}))
+		defer other.Close()
+		cfg := Config{Join: []string{other.URL}, QuotaBytes: setting.Size{Bytes: tt.own, IsSet: true}}
+		m := &member{cfg: cfg, ctx: t.Context(), log: slog.New(slog.DiscardHandler)}
+		_, err := m.fetchJoinMembership("new")
+		if (err != nil) != tt.wantRefusal || err != nil && KindOf(err) != Misconfigured {
+			t.Errorf("%s: fetchJoinMembership() = %v, want a configuration error: %t", tt.name, err, tt.wantRefusal)
 		}
 	}
 }
