@@ -68,6 +68,7 @@ func (a *API) reportCluster(req *request) error {
 	out.ClusterVersion, out.Lineage = s.ClusterVersion, s.Lineage.String()
 	out.AwaitingData = s.AwaitsData
 	out.AwaitingInit = s.AwaitsInit
+	out.StartedAlone = s.AloneByMistake
 	out.MayDiagnose, out.MayAdminister = req.mayDiagnose(), a.service.RequireSuperuser(&req.caller) == nil
 	req.Header().Set("Holt-History-Bytes", strconv.FormatInt(out.HistoryBytes, 10))
 	out.Members = make([]wire.MemberReport, 0, len(s.Members))

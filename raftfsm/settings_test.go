@@ -289,6 +289,33 @@ func TestAnEmptySingleMemberAwaitsDataAfterARestartOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestALoneMemberWhoseSettingsNameOthersWaitsOnlyWhileItIsEmpty(t *testing.T) {
+	namesOthers := true
+	cfg := raftfsmtest.Config{Members: 1, Attach: func(int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{MeantForOthers: namesOthers, Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
+	}}
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+		wantAwaitsData(t, c, true)
+		if s := c.Node(0).Status(); !s.AloneByMistake || s.AwaitsInit || s.AloneWithData {
+			t.Errorf("without data, the status is %+v, want only AloneByMistake", s)
+		}
+		time.Sleep(time.Minute) // The leader records its settings, which must not include this wait.
+		namesOthers = false
+		c.Restart(0)
+		wantAwaitsData(t, c, false)
+
+		if _, err := c.Node(0).Propose(t.Context(), &znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}); err != nil {
+			t.Fatalf("Propose() = %v, want nil", err)
+		}
+		namesOthers = true
+		c.Restart(0)
+		wantAwaitsData(t, c, false)
+		if s := c.Node(0).Status(); s.AloneByMistake || !s.AloneWithData {
+			t.Errorf("with data, the status is %+v, want only AloneWithData", s)
+		}
+	})
+}
+
 func TestAClusterThatStartsWithoutOneMemberKeepsAHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Attach: func(int) raftfsmtest.Attachment {

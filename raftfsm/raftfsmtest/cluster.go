@@ -299,7 +299,8 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 		Heartbeat: cmp.Or(p.attachment.Heartbeat, c.cfg.Heartbeat), MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve, HoldUpgrade: p.attachment.HoldUpgrade, AwaitData: p.attachment.AwaitData,
 		AwaitInit: p.attachment.AwaitInit, AwaitImport: p.attachment.AwaitImport, HasSeed: p.attachment.HasSeed, Listen: p.attachment.Listen,
-		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Capacity: p.attachment.Capacity, Fatal: fatal, MaxOutcomes: c.cfg.MaxOutcomes,
+		MeantForOthers: p.attachment.MeantForOthers,
+		DigestEvery:    c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Capacity: p.attachment.Capacity, Fatal: fatal, MaxOutcomes: c.cfg.MaxOutcomes,
 		OldestVersion: p.attachment.OldestVersion, Meter: observer, Simulation: simulation.Hooks{Started: observer.started, TrailingLogs: c.cfg.TrailingLogs},
 	})
 	if err != nil {

@@ -1,9 +1,12 @@
 package process
 
 import (
+	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -137,4 +140,90 @@ func TestDevelopmentClustersServeWithoutInit(t *testing.T) {
 		restartEmpty(c.Members)
 		wantExit(t, 0, "", "set", "/a", "1", "--timeout=2m", "--endpoints", c.Members[0].Ready().URL)
 	}
+}
+
+// Provisioning may start a host's unit before it has written the settings, and restart the unit afterwards. Such a member has begun
+// as a cluster of one. It must serve no client and name the remedy, after which the three hosts form one cluster.
+func TestThreeHostsFormOneClusterInEveryOrderOfUnitAndSettings(t *testing.T) {
+	t.Parallel()
+	for _, secret := range []string{"a secret of the tests", ""} {
+		// Each letter is a host: u for the unit first, and s for the settings first.
+		for _, order := range []string{"uuu", "uus", "usu", "suu", "uss", "sus", "ssu", "sss"} {
+			t.Run(fmt.Sprintf("%s,secret=%t", order, secret != ""), func(t *testing.T) {
+				if order != "uuu" || secret == "" {
+					tier.Long(t)
+				}
+				t.Parallel()
+				testProvisioningOrder(t, order, secret)
+			})
+		}
+	}
+}
+
+func testProvisioningOrder(t *testing.T, order, secret string) {
+	c := bin.NewCluster(t, len(order), harness.Env{"HOLT_PEER_SECRET": secret}).SkipInit()
+	var early []*harness.Member
+	for i, m := range c.Members {
+		if order[:i+1] == "ssu" { // The first two are a quorum, and form their cluster before the third host appears.
+			c.Members[0].Ready()
+		}
+		if order[i] == 'u' {
+			settings := maps.Clone(m.Env)
+			delete(m.Env, "HOLT_CLUSTER")
+			delete(m.Env, "HOLT_PEER_SECRET")
+			m.Start().Ready().Kill()
+			m.Env = settings
+			early = append(early, m)
+		}
+		m.Start()
+	}
+
+	const remedy = "move its data directory aside"
+	for _, m := range early {
+		m.Ready().AwaitLog(remedy)
+		if status, _, body := m.Get("/v1/znodes/"); status != http.StatusServiceUnavailable || !strings.Contains(body, remedy) {
+			t.Errorf("a read at %s got %d %s, want 503 with the remedy", m.Name, status, body)
+		}
+		wantExit(t, 7, remedy, "cluster", "init", "--endpoints", m.URL)
+		for _, subcommand := range []string{"status", "doctor"} {
+			if _, out := holt(t, subcommand, "--endpoints", m.URL); !strings.Contains(strings.Join(strings.Fields(out), " "), remedy) {
+				t.Errorf("holt %s at %s does not name the remedy:\n%s", subcommand, m.Name, out)
+			}
+		}
+	}
+	for _, m := range c.Members {
+		if len(early) > 0 && !slices.Contains(early, m) {
+			harness.Eventually(t, harness.ReadyTime, m.Name+" is in a cluster, or says why it is not", func() bool {
+				return m.Status("/readyz") == http.StatusOK || m.Log.Has("another cluster", "next=")
+			})
+		}
+	}
+
+	restartEmpty(early)
+	for _, m := range c.Members {
+		m.Ready()
+	}
+	wantExit(t, 0, "serves clients", "cluster", "init", "--timeout=2m", "--endpoints="+strings.Join(c.URLs(0), ","))
+	wantExit(t, 0, "", "set", "/config", "shared", "--endpoints", c.Members[0].URL)
+	for _, m := range c.Members {
+		wantExit(t, 0, "shared", "get", "/config", "--endpoints", m.URL)
+	}
+}
+
+// A single member without a peer secret normally serves at once. Its backups show that an empty data directory is a loss.
+func TestAWipedMemberAwaitsDataBesideItsBackups(t *testing.T) {
+	t.Parallel()
+	m, backups := bin.NewMember(t, "a"), t.TempDir()
+	m.Env["HOLT_BACKUP_DIR"], m.Env["HOLT_BACKUP_EVERY"] = backups, "1s"
+	m.Start().Ready()
+	wantExit(t, 0, "", "set", "/config", "kept", "--endpoints", m.URL)
+	harness.Eventually(t, harness.SettleTime, "a backup is written", func() bool {
+		files, _ := filepath.Glob(filepath.Join(backups, "holt-*"))
+		return len(files) > 0
+	})
+	restartEmpty([]*harness.Member{m})
+	if status := m.Ready().Status("/v1/znodes/config"); status != http.StatusServiceUnavailable {
+		t.Errorf("after the loss of the disk, a read got %d, want 503", status)
+	}
+	wantExit(t, 0, "initialized", "cluster", "init", "--endpoints", m.URL)
 }

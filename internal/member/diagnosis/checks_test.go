@@ -113,6 +113,14 @@ func TestAcceptingACheckLowersItsWarningsToInfo(t *testing.T) {
 	}
 }
 
+func TestALoneMemberWithDataIsReportedIfItsSettingsNameOthers(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	e.Status.AloneWithData = true
+	if got, want := describe(e, true), "warning settings: m1 is a cluster of one"; !strings.HasPrefix(got, want) {
+		t.Errorf("findings:\n%s\nwant the first to begin with %q", got, want)
+	}
+}
+
 func TestChecksThatLackTheStateAreReportedAsSkipped(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.State = nil
