@@ -5,13 +5,16 @@ package chart
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/oasdiff/yaml"
 
@@ -27,6 +30,13 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == postRenderer {
+		if err := requireUniqueNames(os.Stdin, os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		os.Exit(0)
+	}
 	tier.IntegrationPackage()
 	var err error
 	if bin, err = harness.Build(); err != nil {
@@ -49,7 +59,49 @@ const (
 	everyValue = "--values=testdata/every-value.yaml"
 )
 
-// helm runs helm, or the program in HOLT_TEST_HELM, without the user's configuration. The error includes its standard error.
+// postRenderer is the name under which the test binary acts as Helm's post-renderer.
+const postRenderer = "unique-names"
+
+// noPostRenderer is the flag for a chart that would not pass the post-renderer.
+const noPostRenderer = "--post-renderer="
+
+// requireUniqueNames copies a release, and rejects two objects of one kind and name. So does kustomize, through which Flux passes
+// every release.
+func requireUniqueNames(in io.Reader, out io.Writer) error {
+	release, err := io.ReadAll(in)
+	if err != nil {
+		return err
+	}
+	seen := map[string]bool{}
+	for document := range strings.SplitSeq(string(release), "\n---\n") {
+		var o node
+		if _, err := yaml.Unmarshal([]byte(document), &o.value, yaml.DecodeOpts{}); err != nil {
+			return err
+		}
+		if o.value != nil && seen[o.id()] {
+			return fmt.Errorf("the release has two objects %s", o.id())
+		}
+		seen[o.id()] = true
+	}
+	_, err = out.Write(release)
+	return err
+}
+
+// installPostRenderer puts the post-renderer into dir, both as a program for Helm 3 and as a plugin for Helm 4.
+func installPostRenderer(t *testing.T, dir string) {
+	t.Helper()
+	const plugin = `{apiVersion: v1, name: %s, version: 1.0.0, type: postrenderer/v1, runtime: subprocess,
+		runtimeConfig: {platformCommand: [{command: %q}]}}`
+	program := filepath.Join(dir, postRenderer)
+	self, err := os.Executable()
+	files := fstest.MapFS{"plugins/renderer/plugin.yaml": {Data: fmt.Appendf(nil, plugin, postRenderer, program)}}
+	if err := errors.Join(err, os.Symlink(self, program), os.CopyFS(dir, files)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// helm runs helm, or the program in HOLT_TEST_HELM, without the user's configuration. Every release passes through the
+// post-renderer. The error includes helm's standard error.
 func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	program := os.Getenv("HOLT_TEST_HELM")
@@ -57,9 +109,15 @@ func helm(t *testing.T, args ...string) (string, error) {
 		program = filepath.Join(bin.Root, ".cache/bin/helm")
 	}
 	needs.Program(t, program)
+	home := t.TempDir()
+	if slices.Contains([]string{"template", "install", "upgrade"}, args[0]) && !slices.Contains(args, noPostRenderer) {
+		installPostRenderer(t, home)
+		args = append(slices.Clip(args), "--post-renderer="+postRenderer)
+	}
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	var stderr strings.Builder
-	cmd.Env, cmd.Stderr = []string{"HOME=" + t.TempDir()}, &stderr
+	cmd.Env = []string{"HOME=" + home, "PATH=" + home, "HELM_PLUGINS=" + filepath.Join(home, "plugins")}
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("helm %s: %w\n%s%s", strings.Join(args, " "), err, out, &stderr)
