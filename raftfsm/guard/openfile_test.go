@@ -134,6 +134,22 @@ func TestAppendsContinueWhileTheNextStartWouldFindThem(t *testing.T) {
 	}
 }
 
+// On a FUSE file system that identifies files by their paths, a handle of the replaced journal describes its replacement, while the
+// log still writes to the original.
+func TestCheckFilesNoticesAReplacedJournalThatHasTheSameNumbers(t *testing.T) {
+	store, logs, dir := openGuardedStore(t)
+	path := filepath.Join(dir, JournalFile)
+	earlier, err := os.ReadFile(path)
+	noError(t, errors.Join(err, logs.StoreLogs(entries(1, 1, 1)), os.Remove(path), os.WriteFile(path, earlier, 0o600)))
+	replacement, err := os.Open(path)
+	noError(t, err)
+	defer replacement.Close()
+	store.journalFile = replacement
+	if err := store.CheckFiles(); err == nil || !store.Displaced() {
+		t.Errorf("CheckFiles() = %v and Displaced() = %t, want an error and true", err, store.Displaced())
+	}
+}
+
 // volume is a used data directory that can take the place of another, as if it were mounted over it.
 type volume struct {
 	t        *testing.T
