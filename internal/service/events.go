@@ -63,7 +63,6 @@ type Subscription struct {
 	checked         znode.Zxid // the changes of policies up to this zxid have been examined
 	accessChangedAt znode.Zxid // see AccessChangedAt
 	denials         []denial   // see noteEndedDenials
-	earlier         earlierEvents
 	// policies are those that Take has last seen. Without the history, only they show that a policy has changed.
 	policies *znode.Policies
 	// skipsEphemerals is set by SkipEphemerals.

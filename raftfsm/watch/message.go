@@ -18,6 +18,7 @@ type Message struct {
 	queues    atomic.Int32   // number of queues that hold the message
 	encodings *encodingCache // nil if the message is not shared, which disables caching
 	forms     [forms]atomic.Pointer[encoded]
+	previous  atomic.Pointer[eventsByPath] // nil until the first call of PreviousEvent
 }
 
 // forms is the number of different encodings that a message can cache.
@@ -54,6 +55,56 @@ func (m *Message) Cached(form int) []byte {
 		}
 	}
 	return nil
+}
+
+// maxEventSearch is the number of transactions, or of events in them, after which PreviousEvent gives up.
+const maxEventSearch = 512
+
+type eventsByPath map[znode.Path]znode.Event
+
+// PreviousEvent returns the last event of path before the message, if it is recent. The message must have an event of
+// path. One search of buffer serves all paths of the message, and all subscribers that share it.
+func (m *Message) PreviousEvent(path znode.Path, buffer *znode.EventBuffer) (e znode.Event, found bool) {
+	previous := m.previous.Load()
+	if previous == nil {
+		previous = new(m.searchPrevious(buffer))
+		m.previous.Store(previous)
+	}
+	e, found = (*previous)[path]
+	return e, found
+}
+
+// searchPrevious returns the results of PreviousEvent for all paths. Records can only be decoded forward, so the search
+// goes back in steps. The first ones are short, because one record can exceed the whole budget.
+func (m *Message) searchPrevious(buffer *znode.EventBuffer) eventsByPath {
+	missing := make(map[znode.Path]bool, len(m.Events))
+	for i := range m.Events {
+		missing[m.Events[i].Path] = true
+	}
+	found := eventsByPath{}
+	floor := max(buffer.Floor(), m.Zxid-min(m.Zxid, maxEventSearch))
+	upTo, examined := m.Zxid-1, 0
+	for step := znode.Zxid(1); upTo > floor && len(missing) > 0 && examined < maxEventSearch; step *= 2 {
+		after := upTo - min(upTo-floor, step)
+		records, _ := buffer.After(after)
+		for r := range records {
+			if r.Zxid > upTo {
+				break
+			}
+			examined += len(r.Events)
+			for i := range r.Events {
+				if missing[r.Events[i].Path] {
+					e := detached(r.Events[i])
+					found[e.Path] = e
+				}
+			}
+		}
+		for path := range found {
+			delete(missing, path)
+		}
+		upTo = after
+	}
+	return found
 }
 
 // Approximate memory use of a message and of each of its events.

@@ -37,6 +37,32 @@ func TestASharedMessageIsEncodedOncePerFormat(t *testing.T) {
 	}
 }
 
+// PreviousEvent returns the last of a path's earlier events, unless too many others have followed it.
+func TestPreviousEventSearchesOnlyRecentEvents(t *testing.T) {
+	r := newRig(t)
+	r.do(create("/old"), create("/busy"))
+	for range maxEventSearch {
+		r.do(write("/busy"))
+	}
+	r.do(create("/a"), create("/b"))
+	r.do(write("/a"))
+	for range 100 {
+		r.do(write("/busy"))
+	}
+	m := &Message{Zxid: r.do(remove("/old"), remove("/a"), remove("/b"), create("/new"))}
+	for _, p := range paths("/old", "/a", "/b", "/new") {
+		m.Events = append(m.Events, znode.Event{Path: p})
+	}
+	r.do(create("/b"), write("/new"))
+	want := map[string]znode.EventType{"/a": znode.NodeDataChanged, "/b": znode.NodeCreated}
+	for _, e := range m.Events {
+		got, found := m.PreviousEvent(e.Path, &r.State().Events)
+		if wantType, wantFound := want[e.Path.String()]; found != wantFound || got.Type != wantType {
+			t.Errorf("PreviousEvent(%s) = %v, %t, want %v, %t", e.Path, got.Type, found, wantType, wantFound)
+		}
+	}
+}
+
 func (r *rig) first(s *Subscription) *Message {
 	r.Helper()
 	buf := make([]*Message, 1)
