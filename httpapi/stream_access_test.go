@@ -49,6 +49,8 @@ func (s *streamStage) perform(step string) {
 	switch verb {
 	case "put":
 		request = "PUT /v1/znodes" + path + querySign(path) + "parents" + basic("root")
+	case "fill":
+		request = "PUT /v1/znodes" + path + basic("root") + "\n\n" + strings.Repeat("x", 512<<10)
 	case "delete":
 		request = "DELETE /v1/znodes" + path + "?recursive" + basic("root")
 	case "acl":
@@ -76,6 +78,10 @@ func (s *streamStage) perform(step string) {
 		s.freeTurns = s.overfillPool(limits.InitialStates)
 	case "free-turns":
 		s.freeTurns()
+	case "second":
+		time.Sleep(time.Second)
+	case "shut-down":
+		s.api.EndStreams()
 	case "heartbeat":
 		time.Sleep(20 * time.Second)
 	case "lifetime":
@@ -266,6 +272,30 @@ func TestLosingADescendantResetsAStream(t *testing.T) {
 		{"policy of a hidden znode", subtreeOfA, "acl /a/x ann; connect; policy /a/x ann; heartbeat", "open"},
 		{"child of a hidden znode that is gone", resumed, "put /a/x/y; acl /a/x ann; mark; acl /a/x/y ann; delete /a/x; connect", "open"},
 	}...))
+}
+
+// A stream with a large initial state repeats it for changes of access at most every two seconds. It sends nothing that
+// follows a change before the reset for that change.
+func TestFrequentChangesOfAccessShareAReset(t *testing.T) {
+	const (
+		target  = subtreeOfA + "&initial&include=data"
+		hideX   = "put /a/y; put /a/z; connect; acl /a/x ann; "
+		hideAll = hideX + "acl /a/y ann; acl /a/z ann; put /a/new; "
+		first   = "state /a; state /a/x; state /a/y; state /a/z; open; reset access; state /a; state /a/y; state /a/z; open"
+	)
+	runStreamScenarios(t, true, []streamScenario{
+		{"during the pause", target, "fill /a; " + hideAll + "second", first},
+		{"after the pause", target, "fill /a; " + hideAll + "second; second; put /a/new",
+			first + "; reset access; state /a; state /a/new; open; DataChanged /a/new"},
+		{"ordinary event", target, "fill /a; " + hideX + "put /a/y", first + "; DataChanged /a/y"},
+		{"rare changes", target, "fill /a; " + hideX + "second; second; acl /a/y ann",
+			first + "; reset access; state /a; state /a/z; open"},
+		{"small state", target, hideX + "acl /a/y ann; second", first + "; reset access; state /a; state /a/z; open"},
+		{"denial during the pause", target, "fill /a; " + hideAll + "acl /a ann; second; second", first + "; end"},
+		{"shutdown during the pause", target, "fill /a; " + hideAll + "shut-down", first + "; reset access; end"},
+		{"no initial state", subtreeOfA, "fill /a; " + hideX + "acl /a/y ann",
+			"open; reset access; open; reset access; open"},
+	})
 }
 
 // A reset lists only changes that follow the stream's position, that the stream selects, and that the caller may see.
