@@ -41,8 +41,8 @@
 // every record before "sealed" had been synced when the marks were written. Recovery starts at filled. An unreadable
 // record before sealed is damage. An unreadable record after sealed ends the log, because that is how an unacknowledged
 // append looks after a power loss. Marks older than SealEvery are rewritten with the next append's sync, or with their
-// own sync when appends pause. An acknowledged append is therefore sealed within 2 × SealEvery plus one sync. On a slower
-// disk, the duration of a sync replaces SealEvery as the length of a pause.
+// own sync when appends pause. An acknowledged append is therefore sealed within 2 × SealEvery plus one sync. After a
+// sync that took longer than SealEvery, only a gap of that length, or of maxSealPause, counts as a pause.
 //
 // The marks also record the backing store's last index, so that Open notices if that store has lost the end of its log.
 //

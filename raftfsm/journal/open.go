@@ -26,7 +26,7 @@ func Open(cfg Config) (*Log, error) {
 func open(cfg Config) (*Log, error) {
 	l := &Log{
 		cfg: cfg, appendMu: make(chanMutex, 1), flushMu: make(chanMutex, 1), syncMu: make(chanMutex, 1),
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}), sealPause: SealEvery,
 	}
 	m, err := readMarks(cfg.File)
 	if err != nil {
@@ -176,7 +176,7 @@ func (l *Log) start(m marks, end position) error {
 		return err
 	}
 	l.tail, l.durable, l.filled = end, end, m.filled
-	l.marked, l.markedAt, l.worker.seen = m, time.Now(), end.at
+	l.marked, l.markedAt = m, time.Now()
 	l.reread = end.at
 	return l.loadBounds()
 }
