@@ -281,7 +281,8 @@ func TestFrequentChangesOfAccessShareAReset(t *testing.T) {
 		target  = subtreeOfA + "&initial&include=data"
 		hideX   = "put /a/y; put /a/z; connect; acl /a/x ann; "
 		hideAll = hideX + "acl /a/y ann; acl /a/z ann; put /a/new; "
-		first   = "state /a; state /a/x; state /a/y; state /a/z; open; reset access; state /a; state /a/y; state /a/z; open"
+		first   = "state /a; state /a/x; state /a/y; state /a/z; open; " +
+			"reset access; state /a; state /a/y; state /a/z; open"
 	)
 	runStreamScenarios(t, true, []streamScenario{
 		{"during the pause", target, "fill /a; " + hideAll + "second", first},

@@ -23,7 +23,8 @@ func (f *slowFile) Sync() error {
 
 // onSlowFiles runs a test with a new log for each of several durations of a sync.
 func onSlowFiles(t *testing.T, test func(t *testing.T, l *Log, file *slowFile)) {
-	for _, syncTime := range []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, time.Second, 5 * time.Second} {
+	const ms = time.Millisecond
+	for _, syncTime := range []time.Duration{10 * ms, 100 * ms, time.Second, 5 * time.Second} {
 		t.Run(fmt.Sprint(syncTime), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := newFixture(t).config()
