@@ -98,6 +98,32 @@ func TestRemovalOfAQueueEntryIsRetriedUntilTheSessionCloses(t *testing.T) {
 	}
 }
 
+func TestALockKeepsWaitingAfter423(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const entry = `"path":"/a/s17-lock-0000000001"`
+		var polls atomic.Int64
+		h := newFakeSessionCluster()
+		others := h.answer
+		h.answer = func(host string, r *http.Request) (*http.Response, error) {
+			switch {
+			case r.Method != "POST" || r.URL.Path != "/v1/locks/a":
+				return others(host, r)
+			case polls.Add(1) <= 3:
+				return jsonOf(r, 423, `{"status":423,"code":"locked",`+entry+`,"held":false,"position":2}`)
+			}
+			return jsonOf(r, 200, `{`+entry+`,"held":true,"fencing_token":9,"expires_in_ms":6000}`)
+		}
+		s := opened(t, h)
+		_, err := s.Lock(t.Context(), "/a", client.LockOptions{Try: true})
+		if !errors.Is(err, client.Locked) || !strings.Contains(err.Error(), "ahead: 2") {
+			t.Errorf("with Try, Lock() = %v, want Locked with the position 2", err)
+		}
+		if held, err := s.Lock(t.Context(), "/a", client.LockOptions{}); err != nil || held.Token != 9 {
+			t.Errorf("Lock() = %+v, %v, want the token 9", held, err)
+		}
+	})
+}
+
 // queueLength returns the number of entries in the lock queue of /a.
 func queueLength(s *clienttest.Server) int64 {
 	n := s.State().Tree.Get(znode.MustPath("/a"))

@@ -1,6 +1,10 @@
 package clients
 
 import (
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -80,4 +84,41 @@ func TestAWaiterKeepsItsTimeLimitWhileItsEntriesAreDeleted(t *testing.T) {
 			t.Errorf("the waiter created %d entries, want at most 4", deleted)
 		}
 	})
+}
+
+// The proxy removes the parameter holder, so that the member reports a busy lock with 423 instead of 202.
+func TestClientsKeepWaitingForALockAfter423(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	var subtests sync.WaitGroup // They mostly sleep, so they count as one parallel test.
+	defer subtests.Wait()
+	for _, language := range omitLayers(implementations) {
+		run := func(t *testing.T) {
+			session, err := m.Client().OpenSession(t.Context(), time.Minute)
+			check(t, err)
+			defer session.Leave()
+			held, err := session.Lock(t.Context(), "/"+language, client.LockOptions{})
+			check(t, err)
+			var polls atomic.Int64
+			d := startDriver(t, language, []*harness.Member{m}, harness.Patience, time.Minute)
+			d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+				if r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/v1/locks/") {
+					polls.Add(1)
+					r.URL.RawQuery = "wait=100ms"
+				}
+				next.ServeHTTP(w, r)
+			})
+			d.send("lock", "/"+language)
+			harness.EventuallyObserved(t, harness.SettleTime, "the client has asked for the lock three times", func() (any, bool) {
+				return d.printed("failed"), polls.Load() >= 3
+			})
+			if got := d.printed("held"); got != nil {
+				t.Errorf("the client printed the token %v, want it to wait", got)
+			}
+			check(t, held.Unlock(t.Context()))
+			d.await("held", 1)
+		}
+		subtests.Go(func() { t.Run(language, run) })
+	}
 }
