@@ -31,12 +31,15 @@ copy_acl='.may as $may | .acl as $all
 	| if . == $all or any(.scheme == "world" and ($may / "") - (.perms / "") == []) then .
 	  else . + [{scheme: "auth", id: "", perms: $may}] end'
 
+# This filter of jq reports whether an ACL gives every permission to everyone.
+is_open='.acl == [{scheme: "world", id: "anyone", perms: "cdrwa"}]'
+
 # record_result TASK STATUS fails if this worker counts as dead, because another may have the task.
 # The result gets the ACL of a protected task, unless that is hidden, in which case the task has not run.
 # An earlier result of the same name is then deleted, because a put would keep its ACL.
 record_result() {
 	finish="$(holt_op check "$presence"), $(holt_op delete "$inbox/$1")"
-	if [ -z "$acl" ] || printf '%s\n' "$acl" | jq -e '.acl == [{scheme: "world", id: "anyone", perms: "cdrwa"}]' >/dev/null; then
+	if [ -z "$acl" ] || printf '%s\n' "$acl" | jq -e "$is_open" >/dev/null; then
 		txn "$finish, $(holt_op put "$root/status/$1" "$2")" || holt_fail "the result of $1 is not confirmed"
 		return
 	fi
