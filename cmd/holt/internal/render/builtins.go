@@ -168,6 +168,10 @@ var formatComplaint = regexp.MustCompile(`%!.?\([\w.*<\[\]]*`)
 // starWidth matches a verb whose width or precision is an operand, as in %*d.
 var starWidth = regexp.MustCompile(`%[-+# \d.\[\]]*\*`)
 
+// errFormat does not quote the format, because a template may have built it from a secret.
+var errFormat = errors.New("the format does not fit the number or the types of its values; " +
+	"convert text with parseInt or parseFloat")
+
 // printf is fmt.Sprintf, except that a format that does not fit its operands is an error.
 func printf(format string, values ...any) (string, error) {
 	if err := checkOperands(append([]any{format}, values...)...); err != nil {
@@ -193,7 +197,7 @@ func printf(format string, values ...any) (string, error) {
 	}
 	for _, complaint := range formatComplaint.FindAllString(text, -1) {
 		if !strings.Contains(format+fmt.Sprint(values...), complaint) { // The data itself may contain such text.
-			return "", fmt.Errorf("the format %q does not fit the number or the types of its values; convert text with parseInt or parseFloat", format)
+			return "", errFormat
 		}
 	}
 	return text, nil

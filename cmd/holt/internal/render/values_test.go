@@ -3,9 +3,12 @@ package render
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
+
+	"holt/httpapi/client"
 )
 
 const settingsJSON = `/app={"off":false,"zero":0,"empty":"","none":null,"port":8080,"ratio":0.25,"tenth":0.10,"weight":0.00,` +
@@ -83,6 +86,38 @@ func TestTemplatesFailInsteadOfWritingAWrongValue(t *testing.T) {
 				t.Errorf("%s gives %q, want an error with its position and %q", source, got, want)
 			}
 		}
+	}
+}
+
+// Each function gets a secret as each of its arguments, and so does each action that can reject a value.
+func TestATemplatesErrorShowsNoValue(t *testing.T) {
+	const secret = "7391846205"
+	_, c := newServer(t, "/text=x"+secret+"(%d", "/number="+secret, "/huge="+secret+"e999", `/escape="\u`+secret[:3]+`x"`)
+	values := []string{`(get "/text")`, `(get "/number" | parseInt)`, `(get "/huge" | json)`, `(get "/escape")`, `(ls "/")`}
+	forms := []string{
+		`{{range $v}}{{break}}{{end}}`, `{{range $i, $x := $v}}{{break}}{{end}}`, `{{$v.Float64}}`, `{{$v.field}}`, `{{call $v}}`,
+		`{{index (split "," "a") $v}}`, `{{slice "a" $v}}`, `{{len $v}}`,
+	}
+	functions := slices.Concat(slices.Collect(maps.Keys(textFunctions())), []string{"get", "ls", "tree", "document", "printf", "eq", "lt"})
+	for _, name := range functions {
+		for _, arguments := range []string{`$v`, `$v $v`, `$v $v $v`} {
+			forms = append(forms, "{{"+name+" "+arguments+"}}")
+		}
+	}
+	failures := 0
+	for _, form := range forms {
+		for _, value := range values {
+			source := "{{$v := " + value + "}}" + form
+			if _, err := mustParse(t, source).Render(t.Context(), c, client.Local); err != nil {
+				failures++
+				if strings.Contains(err.Error(), secret[:3]) {
+					t.Errorf("%s failed with %q, want an error without the value", source, err)
+				}
+			}
+		}
+	}
+	if failures < len(forms) {
+		t.Errorf("only %d templates failed, want at least %d", failures, len(forms))
 	}
 }
 
