@@ -83,11 +83,6 @@ func asJSON(text string) (string, error) {
 	if json.Valid(b) {
 		return text, nil
 	}
-	for i, c := range b {
-		if c == '\r' && !strings.HasPrefix(text[i:], "\r\n") { // jsonc would not end a comment here.
-			b[i] = '\n'
-		}
-	}
 	b = jsonc.ToJSONInPlace(b)
 	if !json.Valid(b) {
 		return text, json.Unmarshal(b, new(json.RawMessage))
@@ -234,11 +229,17 @@ var libraryPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 // maxExplainedBytes limits the text in which a mistake is located, which takes one parse for each step of a bisection.
 const maxExplainedBytes = 128 << 10
 
+// WithoutValue replaces the one syntax error of the library that quotes a value, which may be a password.
+func WithoutValue(err error) error {
+	if strings.Contains(err.Error(), "unknown anchor") {
+		return errors.New("unknown anchor; quote a value that starts with *, or define the anchor earlier in the same file")
+	}
+	return err
+}
+
 // explainSyntax gives an error of the library the line of the mistake, and its likely cause.
 func explainSyntax(text string, err error) error {
-	if strings.Contains(err.Error(), "unknown anchor") { // The library quotes the name, which may be a password.
-		err = errors.New("unknown anchor; quote a value that starts with *, or define the anchor earlier in the same file")
-	}
+	err = WithoutValue(err)
 	if len(text) > maxExplainedBytes {
 		return err
 	}
