@@ -203,3 +203,14 @@ func TestPipUpgradesThePreviousReleaseFromGit(t *testing.T) {
 		install
 		diff -r --exclude=__pycache__ "$ROOT/$sources/src/holt" venv/lib/python*/site-packages/holt`))
 }
+
+// npm asks its user to approve the scripts of a package.
+func TestTheTypeScriptTarballHasNoScripts(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	manifest, err := os.ReadFile(filepath.Join(project, "node_modules", "holt-client", "package.json"))
+	check(t, err)
+	if strings.Contains(string(manifest), `"scripts"`) {
+		t.Errorf("the installed package.json is %s, want no scripts", manifest)
+	}
+}
