@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -132,7 +133,8 @@ func (c *testCluster) checkRevocation(login revokedLogin, fault func(follower in
 				r.Header.Set("Holt-Zxid", fmt.Sprint(uint64(replaced)))
 			}
 			serveUntilAborted(web.handler, w, r)
-			if text := w.Body.String(); strings.Contains(text, "replaced") || w.Code == http.StatusBadRequest || w.Code == http.StatusGatewayTimeout {
+			refusals := []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusServiceUnavailable}
+			if text := w.Body.String(); strings.Contains(text, "replaced") || !slices.Contains(refusals, w.Code) {
 				t.Errorf("%s = %d %s, want a refusal", request, w.Code, text)
 			}
 		})
