@@ -91,7 +91,7 @@ func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
 	} {
 		t.Run(probe.name, func(t *testing.T) {
 			if probe.needLinux && !onLinux {
-				t.Skip("the probe needs /proc")
+				needs.Missing(t, "/proc (Linux has it)")
 			}
 			t.Parallel()
 			run := func(wrapper string) string {
@@ -306,7 +306,7 @@ func TestHandledCtrlCKeepsTheProgramsStatus(t *testing.T) {
 func TestElectAndRegisterDoNotWaitForBackgroundProcessesAfterSIGTERM(t *testing.T) {
 	tier.Slow(t)
 	if !onLinux {
-		t.Skip("the helper would receive SIGTERM too")
+		needs.Missing(t, "/proc (Linux has it)") // Without it, the helper would receive SIGTERM too.
 	}
 	t.Parallel()
 	const (

@@ -12,6 +12,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"holt/tests/needs"
 )
 
 // onlyDaemonsRemain is false while a child process runs in this process's Unix session. It is true once the only child
@@ -91,7 +93,7 @@ func TestAGuardianThatCannotAdoptOrphansWarns(t *testing.T) {
 	runtime.LockOSThread() // The filter applies to this thread and its children. The thread ends with the test.
 	_ = unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
 	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program))); errno != 0 {
-		t.Skipf("this system has no seccomp filters: %v", errno)
+		needs.Missing(t, "seccomp filters ("+errno.Error()+")")
 	}
 	self, err := os.Executable()
 	if err != nil {
