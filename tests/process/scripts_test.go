@@ -944,3 +944,15 @@ func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 		t.Errorf("the worker printed %q, want each task once", got)
 	}
 }
+
+func TestTheRegisterScriptReturnsAfterItsZnodeIsDeleted(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
+	r.start("register.sh", "/service", "here:80")
+	first := r.awaitChildren("/service", 1)[0]
+	r.send(http.MethodDelete, "/znodes/service/"+first.Name, "")
+	if second := r.awaitChildren("/service", 1)[0]; second.Name == first.Name || second.Data != "here:80" {
+		t.Errorf("the service lists %+v, want a new znode with the address", second)
+	}
+}

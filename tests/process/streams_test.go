@@ -1,11 +1,13 @@
 package process
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -235,5 +237,33 @@ func TestAStreamWithOnceOverHTTP10IsResetUnlessItHasItsChange(t *testing.T) {
 	m.Start().Ready()
 	if err := endAfter(m.Kill); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("at a crash, the stream ended with %v, want a reset", err)
+	}
+}
+
+// nginx takes a reset below TLS for the normal end of a response, so the member must send an alert first.
+func TestAStreamWithOnceOverHTTP10AndTLSEndsWithAnAlertAtAShutdown(t *testing.T) {
+	t.Parallel()
+	m, dir := bin.NewMember(t, "a"), t.TempDir()
+	host, _, _ := net.SplitHostPort(m.HTTPAddr)
+	certificates(t, dir, "a="+host)
+	m.Env["HOLT_TLS_CERT"] = filepath.Join(dir, "a.crt")
+	m.Env["HOLT_TLS_KEY"] = filepath.Join(dir, "a.key")
+	m.URL = "https://" + m.HTTPAddr
+	m.TLS = clientTLSConfig(t, dir)
+	m.Start().Ready()
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: endTime}, "tcp", m.HTTPAddr, m.TLS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := io.WriteString(c, "GET /v1/watch/a?once=true HTTP/1.0\r\nHost: localhost\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if err := awaitText(c, "event: open\n"); err != nil {
+		t.Fatal(err)
+	}
+	m.Signal(syscall.SIGTERM)
+	if _, err := io.Copy(io.Discard, c); err == nil || !strings.Contains(err.Error(), "tls:") {
+		t.Errorf("the stream ended with %v, want an error of TLS", err)
 	}
 }

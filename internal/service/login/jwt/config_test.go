@@ -175,6 +175,12 @@ func TestAPublicIssuerNeedsRequiredClaims(t *testing.T) {
 	for issuer, isPublic := range map[string]bool{
 		"https://token.actions.githubusercontent.com":      true,
 		"https://token.actions.githubusercontent.com/acme": false, // the issuer of one enterprise
+		"https://api.pulumi.com/oidc/v2":                   true,
+		"https://app.eu.terraform.io":                      true,
+		"https://oidc.buddyusercontent.com":                true,
+		"https://scalr.io":                                 true,
+		"https://oidc.circleci.com":                        true,
+		"https://oidc.circleci.com/org/acme":               false,
 		"https://gitlab.example.com":                       false,
 	} {
 		if _, err := parseIssuers([]byte(strings.Replace(exampleFile, "https://sso.example", issuer, 1)), "/"); (err != nil) != isPublic {
