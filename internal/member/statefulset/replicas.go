@@ -56,7 +56,8 @@ func Parse(text string) (Replicas, error) {
 	for i, field := range fields {
 		match := setPattern().FindStringSubmatch(field)
 		if match == nil {
-			return Replicas{}, fmt.Errorf("%q is not the name of a StatefulSet and its number of replicas, such as holt=3", field)
+			// The text is not quoted, because it may come from a wrong file with a secret.
+			return Replicas{}, fmt.Errorf("word %d is not a StatefulSet's name and number of replicas, such as holt=3", i+1)
 		}
 		sets[i].Name = match[1]
 		sets[i].Count, _ = strconv.Atoi(match[2]) // The pattern allows only a few digits.
