@@ -43,6 +43,7 @@ type credentials struct {
 	cfg       Config
 	log       *slog.Logger
 	names     *hostNames // shared by the connections of all identities
+	plaintext assumedPlaintext
 	identity  atomic.Pointer[identity]
 	accepted  atomic.Bool               // whether a member has ever accepted a request
 	renewedAt atomic.Pointer[time.Time] // when renewExpiringJWT last read the file
@@ -258,7 +259,17 @@ type loginTransport struct {
 }
 
 func (t *loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if user := t.credentials.cfg.User; user != "" {
+	user := t.credentials.cfg.User
+	if user != "" || t.password != "" {
+		limit := min(handshakeTimeout, t.credentials.cfg.Timeout/3) // A frozen member must leave time for the next one.
+		if refusal, err := t.credentials.plaintext.check(r, t.next, limit); refusal != nil || err != nil {
+			if r.Body != nil {
+				r.Body.Close()
+			}
+			return refusal, err
+		}
+	}
+	if user != "" {
 		r = r.Clone(r.Context()) // A RoundTripper must not modify its argument.
 		r.SetBasicAuth(user, t.password)
 	} else if t.password != "" { // Without a user, it is a token.

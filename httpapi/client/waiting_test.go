@@ -365,7 +365,7 @@ func TestARotationNeitherRepeatsNorFailsAnUnknownWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newWaitRig(t, 0, "a")
+				r := newWaitRig(t, 0, "http://a") // With a scheme, the write is the first request.
 				r.members["a"].frozen.Store(true)
 				r.members["a"].loseResponse.Store(new(func() {
 					r.password.Store("new")

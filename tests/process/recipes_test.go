@@ -597,10 +597,37 @@ func TestShellFunctionsUseTLSForAnEndpointWithoutASchemeIfThereIsACA(t *testing.
 	t.Parallel()
 	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
 		s.run(m.URL, `set -e
-			H= HOLT_ENDPOINTS=a:7070,http://b:7070
-			[ "$(holt_list_members)" = 'http://a:7070/v1 http://b:7070/v1 ' ]
+			H= HOLT_ENDPOINTS='a:7070,http://b:7070,[::1]:7070'
+			[ "$(holt_list_members)" = 'a:7070/v1 http://b:7070/v1 http://[::1]:7070/v1 ' ]
 			HOLT_CA=ca.crt
-			[ "$(holt_list_members)" = 'https://a:7070/v1 http://b:7070/v1 ' ]`)
+			[ "$(holt_list_members)" = 'https://a:7070/v1 http://b:7070/v1 https://[::1]:7070/v1 ' ]`)
+	})
+}
+
+// The script replaces curl, to shorten each wait, and to let the holder release the lock before the third one.
+func TestShellAcquireNamesTheHolderOnce(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `set -e
+			request '/sessions?timeout=5m&name=nightly' -X POST
+			holder=$(field .id)
+			acquire "$holder" /a
+			request '/sessions?timeout=5m' -X POST
+			curl() {
+				case $* in *wait=10s*) echo >>waits ;; esac
+				if [ "$(wc -l <waits)" -eq 3 ]; then command curl -s -X DELETE "$H/sessions/$holder"; fi
+				for argument; do
+					shift
+					case $argument in *wait=10s) argument=${argument%10s}0s ;; esac
+					set -- "$@" "$argument"
+				done
+				command curl "$@"
+			}
+			acquire "$(field .id)" /a 2>messages`)
+		if got := s.read("messages"); strings.Count(got, "\n") != 1 || !strings.Contains(got, `("nightly")`) {
+			t.Errorf("acquire printed %q, want one line that names the holder", got)
+		}
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -103,11 +104,20 @@ func (cfg *Config) Validate() error {
 		}
 	}
 	for _, e := range cfg.Endpoints {
-		if u, err := url.Parse(e); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		if u, err := parseEndpoint(e); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 			return fmt.Errorf("endpoint %q must have the form http://host:port or https://host:port", e)
 		}
 	}
 	return nil
+}
+
+// parseEndpoint takes an endpoint without a scheme for plaintext. The client library gets it unchanged, so that it checks
+// this assumption before it sends a login. The workloads start only after it has reached every endpoint.
+func parseEndpoint(endpoint string) (*url.URL, error) {
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
+	return url.Parse(endpoint)
 }
 
 // Run measures every cell. After an error, including cancellation, the report contains the cells that were completed.

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
-	"net/url"
 	"strconv"
 
 	"holt/httpapi/client"
@@ -40,7 +39,7 @@ func newDataset(cfg Config) (*dataset, error) {
 	a := &dataset{cfg: cfg, root: "/holt-bench-" + hex.EncodeToString(id), data: make([]byte, cfg.Size)}
 	rand.Read(a.data)
 	for _, e := range cfg.Endpoints {
-		u, err := url.Parse(e)
+		u, err := parseEndpoint(e)
 		if err != nil {
 			return nil, err
 		}

@@ -5,9 +5,13 @@ import type { Platform } from "./platform.js";
 const MIN_RETURN_INTERVAL = 60_000;
 /** How long a member that was left in an outage is remembered while no other one shows a quorum. */
 const MAX_SHORT_OUTAGE = 15_000;
+/** The hosts that always refer to this machine, as URL normalizes them. */
+const LOCAL_HOST = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
 
 export interface Endpoint {
   readonly url: string;
+  /** The user may have meant TLS, so the login waits until the endpoint has shown that it serves plaintext. */
+  assumesPlaintext: boolean;
   /** The times of the latest response and of the latest successful health check. */
   heardAt: number;
   readyAt: number;
@@ -25,7 +29,10 @@ function parseEndpoint(text: string): Endpoint {
   if (!/^(https?:\/\/)?[^/?#\s]+\/?$/i.test(text)) {
     throw new TypeError(`invalid endpoint ${JSON.stringify(text)}: expected a URL such as http://10.0.0.1:7070`);
   }
-  return { url: new URL(text.includes("://") ? text : `http://${text}`).origin, heardAt: -Infinity, readyAt: -Infinity, leftAt: -Infinity };
+  const hasScheme = text.includes("://");
+  const { origin, hostname } = new URL(hasScheme ? text : `http://${text}`);
+  const assumesPlaintext = !hasScheme && !LOCAL_HOST.test(hostname);
+  return { url: origin, assumesPlaintext, heardAt: -Infinity, readyAt: -Infinity, leftAt: -Infinity };
 }
 
 export function splitEndpoints(endpoints: string | readonly string[]): string[] {
