@@ -70,9 +70,9 @@ func TestNoErrorOrPlanShowsASecret(t *testing.T) {
 	}
 	for _, line := range []string{
 		"apply /typed broken", "apply /plan broken --dry-run", "apply /plan broken.json", "apply /plan broken.properties",
-		"apply /app rules --overlay broken --dry-run", "import /plan -i broken --dry-run", "access apply broken --dry-run",
-		"set /typed/limit @broken", "set /plan @broken --type number", "readdress broken",
-		"get /app --cert broken --key broken",
+		"apply /app rules --overlay broken --dry-run", "import /plan -i broken --dry-run",
+		"access apply broken --dry-run", "set /typed/limit @broken", "set /plan @broken --type number",
+		"readdress broken", "get /app --cert broken --key broken",
 	} {
 		expectNoSecret(t, brokenFiles, strings.Fields(line)...)
 	}

@@ -42,7 +42,8 @@ func TestAShellRunsItsLines(t *testing.T) {
 
 func TestTheShellNamesTheEncodingOfAScriptInUTF16(t *testing.T) {
 	for _, script := range []string{"\xff\xfel\x00s\x00\n\x00", "\xfe\xff\x00l\x00s\x00\n"} {
-		if exit, _, err := holt(t.Context(), script, "shell"); exit != cli.ExitUsage || !strings.Contains(err, "as UTF-8") {
+		exit, _, err := holt(t.Context(), script, "shell")
+		if exit != cli.ExitUsage || !strings.Contains(err, "as UTF-8") {
 			t.Errorf("%q: exit status %d, stderr %q; want a usage error that advises UTF-8", script, exit, err)
 		}
 	}

@@ -49,13 +49,15 @@ func TestEveryMethodLeavesAFrozenMember(t *testing.T) {
 				if e, ok := errors.AsType[*client.Error](want); want != nil && (!ok || e.Problem.Status == 0) {
 					t.Fatalf("without a frozen member, the call returned %v, want success or an error from the server", want)
 				}
-				if got := try(blackHole, "b"); client.CodeOf(got) != client.CodeOf(want) || (got == nil) != (want == nil) {
+				got := try(blackHole, "b")
+				if client.CodeOf(got) != client.CodeOf(want) || (got == nil) != (want == nil) {
 					t.Errorf("with a member that freezes the check for plaintext, the error is %v, want %v", got, want)
 				}
 				if strings.HasPrefix(method.Name, "Remove") && (errors.Is(want, client.NoMember) || errors.Is(want, client.NoUser)) {
 					want = nil // The frozen member may have removed it.
 				}
-				if got := try("http://"+blackHole, "b"); client.CodeOf(got) != client.CodeOf(want) || (got == nil) != (want == nil) {
+				got = try("http://"+blackHole, "b")
+				if client.CodeOf(got) != client.CodeOf(want) || (got == nil) != (want == nil) {
 					t.Errorf("with a frozen member, the error is %v, want %v", got, want)
 				}
 			})

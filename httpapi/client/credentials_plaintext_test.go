@@ -16,7 +16,8 @@ import (
 // foreign returns a responder for a server that is not a member, or has not passed the request to the API.
 func foreign(status int, body string) responder {
 	return func(_ string, r *http.Request) (*http.Response, error) {
-		return &http.Response{StatusCode: status, Header: http.Header{}, Request: r, Body: io.NopCloser(strings.NewReader(body))}, nil
+		return &http.Response{StatusCode: status, Header: http.Header{}, Request: r,
+			Body: io.NopCloser(strings.NewReader(body))}, nil
 	}
 }
 

@@ -64,15 +64,17 @@ func TestNoErrorOrPlanShowsASecret(t *testing.T) {
 	} {
 		for _, program := range [][]string{{python(), "from_env.py"}, {"node", "from_env.js"}} {
 			// The program may end with a traceback, which must not have the secret either.
-			out, _ := command(t, append([]string{"HOLT_ENDPOINTS=" + m.URL}, settings...), program[0], program[1], "env", "{}").CombinedOutput()
+			env := append([]string{"HOLT_ENDPOINTS=" + m.URL}, settings...)
+			out, _ := command(t, env, program[0], program[1], "env", "{}").CombinedOutput()
 			expectHidden(program[1]+" with "+settings[0], string(out))
 		}
 	}
 	expectHidden("the member's log", m.Log.String())
 
+	variables := []string{"HOLT_SEED", "HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_SASL_JAAS_FILE"}
 	for _, text := range broken[:2] {
 		check(t, os.WriteFile(file, []byte(text+"\n"), 0o600))
-		for _, variable := range []string{"HOLT_SEED", "HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_SASL_JAAS_FILE"} {
+		for _, variable := range variables {
 			refused := bin.NewMember(t, "b")
 			refused.Env[variable] = file
 			refused.Env["HOLT_ZOOKEEPER_ADDR"] = "127.0.0.1:0"
@@ -85,7 +87,7 @@ func TestNoErrorOrPlanShowsASecret(t *testing.T) {
 	}
 }
 
-// The endpoint has no scheme, and a name that is not loopback. It stands for a member, or for a server that requires TLS.
+// The endpoint has no scheme, and a name that is not loopback. It stands for a member, or a server with TLS.
 func TestALoginReachesAnEndpointWithoutASchemeOnlyIfItServesPlaintext(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)

@@ -110,7 +110,7 @@ func TestClientsKeepWaitingForALockAfter423(t *testing.T) {
 				next.ServeHTTP(w, r)
 			})
 			d.send("lock", "/"+language)
-			harness.EventuallyObserved(t, harness.SettleTime, "the client has asked for the lock three times", func() (any, bool) {
+			harness.EventuallyObserved(t, harness.SettleTime, "the client has asked three times", func() (any, bool) {
 				return d.printed("failed"), polls.Load() >= 3
 			})
 			if got := d.printed("held"); got != nil {

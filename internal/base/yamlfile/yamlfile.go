@@ -232,7 +232,8 @@ const maxExplainedBytes = 128 << 10
 // WithoutValue replaces the one syntax error of the library that quotes a value, which may be a password.
 func WithoutValue(err error) error {
 	if strings.Contains(err.Error(), "unknown anchor") {
-		return errors.New("unknown anchor; quote a value that starts with *, or define the anchor earlier in the same file")
+		return errors.New("unknown anchor; quote a value that starts with *, " +
+			"or define the anchor earlier in the same file")
 	}
 	return err
 }

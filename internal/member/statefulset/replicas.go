@@ -57,7 +57,7 @@ func Parse(text string) (Replicas, error) {
 		match := setPattern().FindStringSubmatch(field)
 		if match == nil {
 			// The text is not quoted, because it may come from a wrong file with a secret.
-			return Replicas{}, fmt.Errorf("word %d is not a StatefulSet's name and number of replicas, such as holt=3", i+1)
+			return Replicas{}, fmt.Errorf("word %d is not a StatefulSet and its replicas, such as holt=3", i+1)
 		}
 		sets[i].Name = match[1]
 		sets[i].Count, _ = strconv.Atoi(match[2]) // The pattern allows only a few digits.

@@ -111,8 +111,8 @@ func (cfg *Config) Validate() error {
 	return nil
 }
 
-// parseEndpoint takes an endpoint without a scheme for plaintext. The client library gets it unchanged, so that it checks
-// this assumption before it sends a login. The workloads start only after it has reached every endpoint.
+// parseEndpoint takes an endpoint without a scheme for plaintext. The client library gets it unchanged, so that it
+// checks this assumption before it sends a login. The workloads start only after it has reached every endpoint.
 func parseEndpoint(endpoint string) (*url.URL, error) {
 	if !strings.Contains(endpoint, "://") {
 		endpoint = "http://" + endpoint

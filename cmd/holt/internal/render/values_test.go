@@ -93,12 +93,13 @@ func TestTemplatesFailInsteadOfWritingAWrongValue(t *testing.T) {
 func TestATemplatesErrorShowsNoValue(t *testing.T) {
 	const secret = "7391846205"
 	_, c := newServer(t, "/text=x"+secret+"(%d", "/number="+secret, "/huge="+secret+"e999", `/escape="\u`+secret[:3]+`x"`)
-	values := []string{`(get "/text")`, `(get "/number" | parseInt)`, `(get "/huge" | json)`, `(get "/escape")`, `(ls "/")`}
+	values := []string{`get "/text"`, `get "/number" | parseInt`, `get "/huge" | json`, `get "/escape"`, `ls "/"`}
 	forms := []string{
-		`{{range $v}}{{break}}{{end}}`, `{{range $i, $x := $v}}{{break}}{{end}}`, `{{$v.Float64}}`, `{{$v.field}}`, `{{call $v}}`,
-		`{{index (split "," "a") $v}}`, `{{slice "a" $v}}`, `{{len $v}}`,
+		`{{range $v}}{{break}}{{end}}`, `{{range $i, $x := $v}}{{break}}{{end}}`, `{{$v.Float64}}`,
+		`{{$v.field}}`, `{{call $v}}`, `{{index (split "," "a") $v}}`, `{{slice "a" $v}}`, `{{len $v}}`,
 	}
-	functions := slices.Concat(slices.Collect(maps.Keys(textFunctions())), []string{"get", "ls", "tree", "document", "printf", "eq", "lt"})
+	functions := slices.Collect(maps.Keys(textFunctions()))
+	functions = append(functions, "get", "ls", "tree", "document", "printf", "eq", "lt")
 	for _, name := range functions {
 		for _, arguments := range []string{`$v`, `$v $v`, `$v $v $v`} {
 			forms = append(forms, "{{"+name+" "+arguments+"}}")
