@@ -20,7 +20,7 @@ const (
 	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
 	MaxFirstBytes = 200 << 10
 	// MaxBytes limits all files together, except for the editor library.
-	MaxBytes = 328 << 10
+	MaxBytes = 344 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
 	MaxLibraryBytes = 200 << 10
 )

@@ -17,6 +17,7 @@ async function setUpComparison(t, znodes, b = "/b") {
   const set = (path, more) => stored.set(path, { mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, ...more, stat: { version: 0, aversion: 0, czxid: ++zxid, num_children: 0, ...stored.get(path)?.stat, ...more.stat } })
   for (const [path, more] of Object.entries(znodes)) set(path, typeof more === "string" ? { data: more } : more)
   function applyOp(o) {
+    if (o.mode === "persistent_sequential") o = { ...o, mode: "persistent", path: o.path + String(++zxid).padStart(10, "0") }
     const z = stored.get(o.path)
     if (o.op === "raise") return o
     if (o.op === "create" ? z : !z || (o.version ?? (o.op === "set_acl" ? z.stat.aversion : z.stat.version)) !== (o.op === "set_acl" ? z.stat.aversion : z.stat.version) || (o.czxid ?? z.stat.czxid) !== z.stat.czxid) throw new Error(z ? "bad_version" : "no_node")
@@ -31,6 +32,11 @@ async function setUpComparison(t, znodes, b = "/b") {
     if (url.pathname === "/v1/limits") return serverResponse(zxid, { txn_ops: 20, txn_bytes: 1000 })
     if (url.pathname === "/v1/whoami") return serverResponse(zxid, {})
     if (url.pathname.startsWith("/v1/policies")) return serverResponse(zxid, { policies: w.policies.map((path) => ({ path })) })
+    if (url.pathname.startsWith("/v1/children")) {
+      const top = url.pathname.slice("/v1/children".length) + "/"
+      const names = [...stored.keys()].filter((path) => path.startsWith(top)).map((path) => path.slice(top.length))
+      return serverResponse(zxid, { children: names.filter((name) => !name.includes("/")), next: "" })
+    }
     if (method === "GET") {
       const top = decodeURIComponent(url.pathname.slice("/v1/tree".length)), lines = [...stored].filter(([path]) => url.searchParams.get("depth") === "0" ? path === top : below(path, top)).sort(([x], [y]) => x < y ? -1 : 1)
       return lines.length ? serverResponse(zxid, lines.map(([path, z]) => JSON.stringify({ path, ...z }) + "\n").join("")) : errorResponse(zxid, 404, "no_node")
@@ -255,4 +261,52 @@ test("the undo of a copy changes nothing if the data was written after the copy"
     await undo(w)
     assert.deepEqual([w.writes.length, w.stored.get("/a/key")], [2, written], JSON.stringify(source))
   }
+})
+
+const item = (n) => `item-${String(n).padStart(10, "0")}`
+
+/** Returns the values below /b, in the order of their paths. */
+const jobsOfB = (w) => Object.entries(w.data()).filter(([path]) => path.startsWith("/b/"))
+  .sort(([x], [y]) => (x < y ? -1 : 1)).map(([, data]) => data)
+
+test("a copy asks before it replaces or overtakes a job, and can add it at the end", async (t) => {
+  for (const [number, question, keepNumber, afterKeeping] of [
+    [0, /is another job with the same number/, "Replace the job", ["copied"]],
+    [5, /would run before \/b\/item-0000000005/, "Keep its number", ["copied", "waiting"]],
+  ]) {
+    for (const [choice, want] of [["Add at the end", ["waiting", "copied"]], [keepNumber, afterKeeping]]) {
+      const w = await setUpComparison(t, { "/a": "", [`/a/${item(0)}`]: "copied", "/b": "", [`/b/${item(number)}`]: "waiting" })
+      await clickInList(t, w, "Copy to B")
+      assert.match(w.p.text(), question)
+      assert.deepEqual(w.writes, [])
+      w.p.click(choice)
+      await settle()
+      assert.deepEqual(jobsOfB(w), want, choice)
+      await undo(w)
+      assert.deepEqual(jobsOfB(w), ["waiting"], `${choice}, undone`)
+    }
+  }
+})
+
+test("a job that comes after all waiting ones takes one click, but deleting a job asks", async (t) => {
+  const w = await setUpComparison(t, { "/a": "", [`/a/${item(7)}`]: "copied", "/b": "", [`/b/${item(5)}`]: "waiting" })
+  await clickInList(t, w, "Copy to B")
+  assert.deepEqual(jobsOfB(w), ["waiting", "copied"])
+  await clickInList(t, w, "Delete in B")
+  assert.match(w.p.text(), /Delete a job/)
+  assert.deepEqual(jobsOfB(w), ["waiting", "copied"])
+})
+
+test("'Copy all' can add jobs at the end, in their order, and then leaves the waiting ones alone", async (t) => {
+  const w = await setUpComparison(t, {
+    "/a": "", [`/a/${item(0)}`]: "a0", [`/a/${item(0)}/note`]: "about a0", [`/a/${item(2)}`]: "a2", "/a/key": "new",
+    "/b": "", [`/b/${item(0)}`]: "b0", [`/b/${item(0)}/delay`]: "about b0", [`/b/${item(1)}`]: "b1", "/b/key": "old",
+  })
+  await clickInList(t, w, "Copy all to B…")
+  w.p.click("Add at the end…")
+  await settle()
+  assert.deepEqual(w.writes, [])
+  w.p.click("Copy")
+  await settle()
+  assert.deepEqual(jobsOfB(w), ["b0", "about b0", "b1", "a0", "a2", "new"])
 })

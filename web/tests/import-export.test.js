@@ -169,3 +169,35 @@ test("a document does not inherit the destination of the export before it, whose
   await settle()
   assert.equal(p.control("To").value, "/at")
 })
+
+test("an import asks before a job replaces or overtakes another, and can add it at the end", async (t) => {
+  for (const waiting of ["item-0000000000", "item-0000000005"]) {
+    await t.test(waiting, async (subtest) => {
+      const writes = []
+      const p = page(subtest, async (method, url, { body }) => {
+        if (method !== "GET") {
+          writes.push(await new Response(body).text())
+          return serverResponse(6, {})
+        }
+        if (url.pathname === "/v1/limits") return serverResponse(5, { txn_ops: 20, txn_bytes: 1000 })
+        if (url.pathname === "/v1/children/at") return serverResponse(5, { children: [waiting], next: "" })
+        if (url.searchParams.has("count")) return serverResponse(5, { descendants: 1, bytes: 10 })
+        const existing = [["/at", "old"], [`/at/${waiting}`, "waiting"]]
+        return serverResponse(5, existing.map(([path, data]) =>
+          JSON.stringify({ path, data, mode: "persistent", ttl_ms: 0, encoding: "utf8" }) + "\n").join(""))
+      })
+      await openImport(p, line("/at"), line("/at/item-0000000000"), line("/at/item-0000000000/delay"))
+      p.click("Import")
+      await settle()
+      assert.deepEqual(writes, [])
+      assert.match(p.text(), /is another job with the same number|would run before/)
+      await enterAndPause(subtest, p, "Jobs", { value: "end" })
+      p.click("Import")
+      await settle()
+      assert.equal(writes.length, 2)
+      assert.doesNotMatch(writes[0], /item-/)
+      assert.deepEqual(JSON.parse(writes[1]).ops,
+        [{ op: "create", path: "/at/item-", mode: "persistent_sequential", data: "old", encoding: "utf8" }])
+    })
+  }
+})

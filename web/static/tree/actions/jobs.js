@@ -1,0 +1,81 @@
+// Copies jobs between queues. Every queue counts from 0, so two jobs with the same name are usually unrelated, and the
+// number of a job says nothing about its place in another queue.
+
+import { parent, sequence } from "../../connection/path.js"
+import { asProblem } from "../../connection/problems.js"
+import { readEach } from "../../connection/reads.js"
+import { createOps } from "../../connection/subtree.js"
+import { h } from "../../widgets/dom.js"
+import { count } from "../../widgets/format.js"
+import { pathText } from "../../widgets/helpers.js"
+
+/** A job at its new path. replaces is true if another job is there. @typedef {{path: string, replaces: boolean}} CopiedJob */
+
+/** A job that would replace or overtake another. overtaken is absent if it replaces one, or if the queue is too long to tell.
+ * @typedef {CopiedJob & {overtaken?: string}} Clash */
+
+/** Matches the number of a sequential znode. Other digits that are not zero-padded are more likely a time or an ID. */
+const JOB_NUMBER = /(?<=\/item-)\d{10,}$|0\d{9}$/
+const NAMES_READ = 1000 // of each queue
+const CLASHES_SHOWN = 5
+
+/** Reports whether a znode looks like an item of a queue, which includes the queues of ZooKeeper clients.
+ * @param {string} path @param {string | undefined} mode */
+export const isJob = (path, mode) => JOB_NUMBER.test(path) && !!mode?.startsWith("persistent")
+
+/** Returns the path of a job without its number. @param {string} path */
+export const withoutNumber = (path) => path.replace(JOB_NUMBER, "")
+
+/** Returns the first jobs of a queue, and whether there may be more.
+ * @param {App} app @param {string} queue @param {AbortSignal} signal */
+async function waitingJobs(app, queue, signal) {
+  try {
+    const { children, next } = await app.api.get("/v1/children", queue, { query: { limit: NAMES_READ }, signal })
+    const paths = /** @type {string[]} */ (children).map((name) => `${queue === "/" ? "" : queue}/${name}`)
+    return { paths: paths.filter((path) => JOB_NUMBER.test(path)), hasMore: !!next }
+  } catch (err) {
+    if (asProblem(err).code !== "no_node") throw err
+    return { paths: [], hasMore: false }
+  }
+}
+
+/** Returns the jobs that would replace or overtake another one if they kept their numbers.
+ * @param {App} app @param {CopiedJob[]} jobs @param {AbortSignal} signal @returns {Promise<Clash[]>} */
+export async function findClashes(app, jobs, signal) {
+  const queues = [...new Set(jobs.filter((job) => !job.replaces).map((job) => parent(job.path)))]
+  const listings = await readEach(queues, (queue) => waitingJobs(app, queue, signal))
+  const waiting = new Map(queues.map((queue, i) => [queue, listings[i]]))
+  return jobs.flatMap((job) => {
+    if (job.replaces) return job
+    const listing = waiting.get(parent(job.path))
+    const overtaken = listing?.paths.find((path) => sequence(path) > sequence(job.path))
+    return overtaken || listing?.hasMore ? { ...job, overtaken } : []
+  })
+}
+
+/** Returns the queues in which the clashes occur. @param {Clash[]} clashes */
+export const queuesOf = (clashes) => new Set(clashes.map(({ path }) => parent(path)))
+
+/** Returns the op that adds a job at the end of the queue that contains a path. @param {TreeLine} job @param {string} path */
+export function appendOp(job, path) {
+  const [op] = createOps([job], () => withoutNumber(path))
+  return { ...op, mode: op.mode.replace("persistent", "persistent_sequential") }
+}
+
+/** @param {Clash} clash */
+function describeClash({ path, replaces, overtaken }) {
+  if (replaces) return [pathText(path), " is another job with the same number."]
+  if (overtaken) return [pathText(path), " would run before ", pathText(overtaken), "."]
+  return [pathText(path), " may run before jobs that are waiting."]
+}
+
+/** Explains the clashes, and what it means to add a job at the end instead. @param {Clash[]} clashes */
+export function clashNotice(clashes) {
+  const omitted = clashes.length - CLASHES_SHOWN
+  return h("div", { class: "notice" },
+    h("ul", { class: "paths" },
+      clashes.slice(0, CLASHES_SHOWN).map((clash) => h("li", null, describeClash(clash))),
+      omitted > 0 && h("li", null, `and ${count(omitted)} more`)),
+    h("p", null, "A job that is added at the end gets a new number, and the waiting jobs keep their places. ",
+      "The znodes below it, such as its delay and its attempts, are not copied."))
+}
