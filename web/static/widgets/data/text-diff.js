@@ -27,7 +27,10 @@ export function diff(a, b) {
   const head = commonPrefixLength(a, b)
   let n = a.length - head
   let m = b.length - head
-  while (n && m && a[head + n - 1] === b[head + m - 1]) n--, m--
+  while (n && m && a[head + n - 1] === b[head + m - 1]) {
+    n--
+    m--
+  }
   if (!n && !m) return []
   if (!n || !m) return [{ a: head, aEnd: head + n, b: head, bEnd: head + m }]
   if (n > MAX_LINES || m > MAX_LINES) return null
@@ -62,7 +65,7 @@ function backtrack(trace, x, y, head) {
     y = x - (added ? k + 1 : k - 1)
     const last = found[0]
     const [xEnd, yEnd] = [head + x + (added ? 0 : 1), head + y + (added ? 1 : 0)]
-    if (last && last.a === xEnd && last.b === yEnd) last.a = head + x, last.b = head + y
+    if (last && last.a === xEnd && last.b === yEnd) Object.assign(last, { a: head + x, b: head + y })
     else found.unshift({ a: head + x, aEnd: xEnd, b: head + y, bEnd: yEnd })
   }
   return found
@@ -91,6 +94,12 @@ function lineView(line, other) {
   return [before, changed && h("mark", null, changed), after, length]
 }
 
+/** Shows lines without numbers or marks. @param {string[]} lines */
+export function plainLines(lines) {
+  const rows = lines.slice(0, MAX_ROWS).map((line) => h("div", { class: "dl" }, lineView(line, line)))
+  return h("div", { class: "lines" }, rows, lines.length > MAX_ROWS && "… The rest is not shown.")
+}
+
 /** Shows hunks side by side if there is enough space. Unchanged lines are collapsed except for some context.
  * @param {string} label @param {DisplayHunk[]} hunks */
 export function hunksView(label, hunks) {
@@ -98,7 +107,7 @@ export function hunksView(label, hunks) {
   const rows = hunks.map(({ same, sides, head }, i) => {
     if (left <= 0) return head
     const block = (/** @type {number} */ from, /** @type {number} */ to) => h("div", { class: same ? "sides same" : "sides" }, sides.map((s) =>
-      h(s.sign === "-" ? "del" : s.sign.trim() ? "ins" : "div", { class: "lines" }, s.lines.slice(from, to).map((l, n) =>
+      h(s.sign === "-" ? "del" : s.sign.trim() ? "ins" : "div", { class: "lines", "data-name": s.name }, s.lines.slice(from, to).map((l, n) =>
         h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ",
           lineView(l, counterpart(sides, s.lines, from + n)))))))
     const max = Math.max(...sides.map((s) => s.lines.length))
