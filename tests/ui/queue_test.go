@@ -94,8 +94,8 @@ func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {
 	s := securedSite(t)
 	s.put("/app/zone", "a value that is long enough to need most of its column")
 	s.put("/app/leader/"+strings.Repeat("0123456789abcdef", 4), "web-1")
-	s.put("/app/work/lock", "") // A container would disappear whenever it is found empty.
-	s.put("/app/work/jobs", "")
+	s.put("/app/tasks/lock", "") // A container would disappear whenever it is found empty.
+	s.put("/app/tasks/jobs", "")
 	s.startApplication()
 	p := s.open("/app", Options{})
 	p.See("jobs Queue:", "Live")

@@ -45,7 +45,7 @@ func onEachSite(t *testing.T, scenario func(t *testing.T, s site, o Options)) {
 	})
 }
 
-// startApplication writes, locks and works on a queue in /app/work until the test ends.
+// startApplication writes, locks and works on a queue in /app/tasks until the test ends.
 func (s *site) startApplication() {
 	t, ctx := s.t, s.t.Context()
 	c, err := client.New(client.Config{Endpoints: []string{s.URL}, User: s.user, Password: "secret-of-" + s.user})
@@ -75,7 +75,7 @@ func (s *site) startApplication() {
 
 func runJob(ctx context.Context, session *client.Session, number int64) error {
 	const workTime = 200 * time.Millisecond
-	queue := recipes.NewQueue(session, "/app/work/jobs")
+	queue := recipes.NewQueue(session, "/app/tasks/jobs")
 	if _, err := queue.Put(ctx, []byte("sweep")); err != nil {
 		return err
 	}
@@ -83,12 +83,12 @@ func runJob(ctx context.Context, session *client.Session, number int64) error {
 	if err != nil {
 		return err
 	}
-	lock, err := session.Lock(ctx, "/app/work/lock", client.LockOptions{})
+	lock, err := session.Lock(ctx, "/app/tasks/lock", client.LockOptions{})
 	if err != nil {
 		return err
 	}
 	<-time.After(workTime)
-	_, err = session.Client().Put(ctx, "/app/work/count", fmt.Append(nil, number), client.Any())
+	_, err = session.Client().Put(ctx, "/app/tasks/count", fmt.Append(nil, number), client.Any())
 	return errors.Join(err, lock.Unlock(ctx), item.Done(ctx))
 }
 
