@@ -1,7 +1,7 @@
 // Copies jobs between queues. Every queue counts from 0, so two jobs with the same name are usually unrelated, and the
 // number of a job says nothing about its place in another queue.
 
-import { parent, sequence } from "../../connection/path.js"
+import { join, parent, sequence } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
 import { readEach } from "../../connection/reads.js"
 import { createOps } from "../../connection/subtree.js"
@@ -11,8 +11,9 @@ import { pathText } from "../../widgets/helpers.js"
 
 /** A job at its new path. replaces is true if another job is there. @typedef {{path: string, replaces: boolean}} CopiedJob */
 
-/** A job that would replace or overtake another. overtaken is absent if it replaces one, or if the queue is too long to tell.
- * @typedef {CopiedJob & {overtaken?: string}} Clash */
+/** A job that would replace or overtake another. overtaken is absent if it replaces one, or if the queue is too long to
+ * tell. isHidden is set if the user may not list the queue.
+ * @typedef {CopiedJob & {overtaken?: string, isHidden?: boolean}} Clash */
 
 /** Matches the number of a sequential znode. Other digits that are not zero-padded are more likely a time or an ID. */
 const JOB_NUMBER = /(?<=\/item-)\d{10,}$|0\d{9}$/
@@ -31,11 +32,12 @@ export const withoutNumber = (path) => path.replace(JOB_NUMBER, "")
 async function waitingJobs(app, queue, signal) {
   try {
     const { children, next } = await app.api.get("/v1/children", queue, { query: { limit: NAMES_READ }, signal })
-    const paths = /** @type {string[]} */ (children).map((name) => `${queue === "/" ? "" : queue}/${name}`)
+    const paths = /** @type {string[]} */ (children).map((name) => join(queue, name))
     return { paths: paths.filter((path) => JOB_NUMBER.test(path)), hasMore: !!next }
   } catch (err) {
-    if (asProblem(err).code !== "no_node") throw err
-    return { paths: [], hasMore: false }
+    const { code } = asProblem(err)
+    if (code !== "no_node" && code !== "no_auth") throw err
+    return { paths: [], hasMore: code === "no_auth", isHidden: code === "no_auth" }
   }
 }
 
@@ -49,7 +51,7 @@ export async function findClashes(app, jobs, signal) {
     if (job.replaces) return job
     const listing = waiting.get(parent(job.path))
     const overtaken = listing?.paths.find((path) => sequence(path) > sequence(job.path))
-    return overtaken || listing?.hasMore ? { ...job, overtaken } : []
+    return overtaken || listing?.hasMore ? { ...job, overtaken, isHidden: listing?.isHidden } : []
   })
 }
 
