@@ -86,7 +86,7 @@ func TestAnErrorInOneViewIsExplained(t *testing.T) {
 	p.Go(m.URL + "/ui/#/tree/a//b")
 	p.See("400", "bad_arguments")
 	p.Go(m.URL + "/ui/#/sessions/never")
-	p.See("The server did not understand the request.")
+	p.See("The server says:", "bad_arguments")
 	p.Go(m.URL + "/ui/#/sessions/s99")
 	p.See("This session has ended.")
 	p.Go(m.URL + "/ui/#/tree/one?tab=nothing&open=nonsense&open=/gone/away&sort=nothing")

@@ -14,7 +14,7 @@ const MAX_REPLAY = 20000 // the maximum number of zxids to replay; a tab that is
 
 /** Merges the subscriptions of all tabs and forwards every event to each of them. A tab sends {subscription: {paths,
  * recursive, since, login, server}}, {members}, {ping}, {kick}, {bye}, and {taken} to acknowledge a batch. The hub
- * sends batches of {name, data} from the server, of {link, server, zxid, leader, partial, whole}, where whole means
+ * sends batches of {name, data, seen} from the server, of {link, server, zxid, leader, partial, whole}, where whole means
  * that all requested events were replayed, and of {lost}, which asks the tab to subscribe again. */
 export class Hub {
   constructor() {
@@ -27,7 +27,7 @@ export class Hub {
     this.failingOver = false
     this.stream = new Stream((name, data) => {
       this.leader = data.leader ?? this.leader
-      for (const tab of this.tabs.keys()) tab.post({ name, data })
+      for (const tab of this.tabs.keys()) tab.post({ name, data, seen: Date.now() })
     }, (link) => {
       this.link = link
       for (const tab of this.tabs.keys()) this.sendStatus(tab)

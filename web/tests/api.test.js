@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { Api } from "../static/connection/api.js"
-import { errorMessage } from "../static/connection/problems.js"
+import { errorMessage, Problem } from "../static/connection/problems.js"
 import { gate, newAction, settle } from "./fake-app.js"
 import { Clock } from "./fake-clock.js"
 
@@ -147,4 +147,34 @@ test("a change of the user aborts the requests in flight", async (t) => {
   api.endTurn()
   open(new Response("{}", { headers: holtHeaders }))
   assert.deepEqual((await results).map((result) => result.reason?.code), ["cancelled", "cancelled"])
+})
+
+test("after a failover, a read moves to the new member, and the old one's silence is not reported", async (t) => {
+  const timeout = gate()
+  t.mock.method(globalThis, "fetch", (url, { signal }) => {
+    if (url.startsWith("http://new")) return Promise.resolve(new Response('"fresh"', { headers: holtHeaders }))
+    return new Promise((_, reject) => {
+      signal.addEventListener("abort", reject)
+      void timeout.held.then(reject)
+    })
+  })
+  const api = new Api("http://frozen")
+  const results = []
+  api.onResult = (problem) => results.push(problem?.code ?? "ok")
+  const read = api.get("/v1/cluster")
+  const transaction = api.request("POST", api.url("/v1/txn")).catch((err) => err.code)
+  api.switchServer("http://new")
+  await settle()
+  timeout.open()
+  assert.deepEqual(await Promise.all([read, transaction]), ["fresh", "unreachable"])
+  assert.deepEqual(results, ["ok"])
+})
+
+test("a message that has its own reason and remedy gets no general advice", () => {
+  for (const [code, detail] of [
+    ["bad_arguments", "a queue cannot be moved while one of its items is running"],
+    ["behind", "the cluster is awaiting data, and serves no client; run 'holt cluster init'"],
+  ]) {
+    assert.equal(errorMessage(new Problem({ code, detail, status: 400 })), `The server says: ${detail}.`)
+  }
 })

@@ -48,6 +48,7 @@ export class Streams {
     this.status = 200
     this.problem = "" // the body of a response with another status
     this.lineage = ""
+    this.zxid = 0 // the member's zxid when a stream is opened
     this.last = null
     /** @type {(url: URL) => Response | Promise<Response>} */
     this.respond = () => cluster("n1")
@@ -56,7 +57,7 @@ export class Streams {
       this.urls.push(url)
       if (this.status !== 200) return new Response(this.problem, { status: this.status })
       this.last = new Connection(signal)
-      return new Response(this.last.body, { headers: { "Holt-Lineage": this.lineage } })
+      return new Response(this.last.body, { headers: { "Holt-Lineage": this.lineage, "Holt-Zxid": String(this.zxid) } })
     })
   }
   /** @param {number} ms in steps of at most 50 */
