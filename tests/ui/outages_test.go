@@ -322,3 +322,43 @@ func TestTheWorkerDies(t *testing.T) {
 		}
 	}
 }
+
+// When the whole cluster dies, every view says that it is out of date, and none shows a state of health.
+func TestNoViewShowsItsLastHealthAsCurrent(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	at := c.Members[0]
+	put(t, at, "/app/key", "value")
+	session := holdEphemerals(t, at, "/app/lock-0000000000")
+	views := []struct{ route, online, offline string }{
+		{"cluster", "All members are healthy", "The state of the members is unknown"},
+		{"tree/app", "value", "No live updates"},
+		{"sessions/" + session.Owner, "without a renewal it expires in", "it expires in unknown"},
+		{"locks", ", as of", "Not refreshed since"},
+		{"watches", "Member a serves", "Not refreshed since"},
+		{"events", "Following /", "Disconnected."},
+		{"access", "Policies", "Not refreshed since"},
+		{"compare?a=/app&b=/app", "No differences", "Offline: as of"},
+	}
+	var pages []*Page
+	for _, view := range views {
+		p := chromium.Open(t, at.URL+"/ui/#/"+view.route, Options{})
+		p.See(view.online, "Live")
+		awaitMembers(p)
+		pages = append(pages, p)
+	}
+	cluster := pages[0]
+	cluster.Click("DisclosureTriangle", "Readiness of this member")
+	cluster.See("The member is ready to serve requests.")
+	for _, m := range c.Members {
+		m.Kill()
+	}
+	for i, p := range pages {
+		p.See("Offline: as of", "No member responds", views[i].offline)
+		p.NotSee("healthy", "Nothing needs attention", "is the leader in", "is ready", "passing", "Continue on", "· Live")
+	}
+	cluster.See("The current findings are unknown.")
+	cluster.Within("table", "Members").NotSee("ready", "leader")
+	checkAppearance(cluster, "the overview of a dead cluster")
+}

@@ -32,3 +32,11 @@ for (const withholdsCertificate of [true, false]) {
     assert.match(text, withholdsCertificate ? /^Member n1 has no leader.*Continue on n2Continue on n3/ : /^$/)
   })
 }
+
+test("the page offers no member that it has found silent", (t) => {
+  for (const member of ["n1", "n2"]) {
+    const text = noticeAt(t, member, { state: { name: "offline" }, foundNoMember: true })
+    assert.match(text, /^No member responds/)
+    assert.doesNotMatch(text, /Continue on/)
+  }
+})

@@ -1,8 +1,10 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { splitCommands } from "../static/cluster/findings.js"
+import { markOpenEnded, splitCommands } from "../static/cluster/findings.js"
 import { backupWarning, removalEffect } from "../static/cluster/member-actions.js"
-import { actionFor } from "../static/cluster/members.js"
+import { actionFor, membersCard } from "../static/cluster/members.js"
+import { page, serverResponse, settle } from "./fake-app.js"
+import { Clock } from "./fake-clock.js"
 
 // One letter per member: v is a voter, x an unreachable voter, o an observer, and u an unreachable observer. The first one leads.
 const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: "vx".includes(c), reachable: "vo".includes(c), ready: "vo".includes(c), leader: i === 0 }))
@@ -42,4 +44,28 @@ test("a backup from a member that may be behind comes with a warning", () => {
   assert.equal(backupWarning({ name: "m2", leader: "m1", members: [first, second] }), "")
   assert.match(backupWarning({ name: "m2", leader: "", members: [first, second] }), /m2 has no leader, so its backup may lack recent writes/)
   assert.match(backupWarning({ name: "m2", leader: "m1", members: [first, { ...second, unhealthy: "behind" }] }), /not keeping up/)
+})
+
+test("a loss of the quorum has no end until a leader or a later entry shows one", () => {
+  const entry = (kind, second) => ({ kind, member: "m1", first: new Date(1000 * second).toISOString() })
+  const entries = [entry("quorum_loss", 30), entry("election", 20), entry("quorum_loss", 10)]
+  const openEnded = (hasLeader) => markOpenEnded(entries, hasLeader).map((e) => e.isOpenEnded)
+  assert.deepEqual(openEnded(false), [true, false, false])
+  assert.deepEqual(openEnded(true), [false, false, false])
+})
+
+test("the card of the members withdraws their health when it cannot be read again", async (t) => {
+  const clock = new Clock(t)
+  let isUp = true
+  const figures = { url: "", raft_addr: "", version: "", disk_free_bytes: 1, uptime_ms: 1 }
+  const cluster = { name: "m1", leader: "m1", term: 1, members: members("vvv").map((m) => ({ ...m, ...figures })) }
+  const p = page(t, () => (isUp ? serverResponse(5, cluster) : Promise.reject(new TypeError("no network"))))
+  p.body.append(membersCard(p.app, () => {}).element)
+  await settle()
+  assert.match(p.text(), /All members are healthy/)
+  isUp = false
+  clock.pass(5000)
+  await settle()
+  assert.match(p.text(), /The state of the members is unknown/)
+  assert.doesNotMatch(p.text(), /healthy|ready|leader/)
 })

@@ -13,6 +13,7 @@ import { stateSize } from "./quotas.js"
 import { age } from "../tree/znode/stat.js"
 
 const columns = ["Member", "State", "Role", "Address", "Disk free", "Snapshot", "Version", "Uptime"]
+const unknownColumns = ["Member", "State", "Address"]
 const NO_LEADER = "There is no leader. Writes fail and sessions do not expire. " +
   "Until a quorum returns, members serve only the reads that accept stale data, as this page's do."
 
@@ -41,6 +42,12 @@ export function actionFor(c, m) {
   return c.leader && m.voter && !m.leader && m.ready && !m.unhealthy ? "transfer" : ""
 }
 
+/** @param {Member} m */
+function addressCell({ url, raft_addr: raftAddress }) {
+  const link = /^https?:/.test(url) && h("a", { href: url.replace(/\/*$/, "/ui/#/cluster") }, visible(url))
+  return cell(link && [link, h("br")], h("small", null, `Raft ${visible(raftAddress)}`))
+}
+
 /** Creates the cells for the figures that only a reachable member reports. @param {Member} m */
 function reportedCells(m) {
   const reported = [[size(m.disk_free_bytes), m.disk_full && h("strong", { class: "bad" }, " full")],
@@ -53,6 +60,7 @@ function reportedCells(m) {
 export function membersCard(app, onChange) {
   const summary = h("p"), table = h("table", { class: "wide members", "aria-label": "Members" }), footer = h("div", { class: "title quiet" })
   let warning = ""
+  let known = /** @type {Member[]} */ ([])
   const backup = button("Download a backup…", () => backupDialog(app, warning))
   backup.hidden = true
 
@@ -65,11 +73,22 @@ export function membersCard(app, onChange) {
       h("th", { scope: "row" }, h("bdi", null, name), m.id === c.name && h("small", null, " (this member)")),
       cell(state(m), m.reachable && m.lag > 0 && h("small", null, ` ${count(m.lag)} behind`)),
       cell(role(m)),
-      cell(/^https?:/.test(m.url) && [h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br")], h("small", null, `Raft ${visible(m.raft_addr)}`)),
+      addressCell(m),
       reportedCells(m),
       c.may_administer && cell(control)))
   }
+  /** Withdraws all that the card says about the present. */
+  function showUnknown() {
+    summary.className = "verdict"
+    fill(summary, "The state of the members is unknown, because it could not be read again.")
+    const row = (/** @type {Member} */ m) => [h("th", { scope: "row" }, h("bdi", null, visible(m.id))), cell("unknown"), addressCell(m)]
+    patch(table, tableHead(unknownColumns),
+      h("tbody", null, known.map((m) => labelled(unknownColumns, h("tr", { "data-key": m.id }, row(m))))))
+    fill(footer)
+    backup.hidden = true
+  }
   const { element, now } = poll(POLL_MS, () => fetchCluster(app), (/** @type {Cluster} */ c, body) => {
+    known = c.members
     fill(body, summary, table, footer)
     const names = c.may_administer ? [...columns, "Actions"] : columns
     patch(table, tableHead(names), h("tbody", null, c.members.map((m) => makeRow(c, m, names))))
@@ -80,6 +99,6 @@ export function membersCard(app, onChange) {
     fill(summary, c.leader ? problem || `All members are healthy. ${faultTolerance(c.members)}`
       : lineageProblem(c.members) || NO_LEADER)
     fill(footer, c.leader && h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}.`), stateSize(c))
-  })
+  }, showUnknown)
   return { element: card("Members", { actions: backup }, element), now }
 }

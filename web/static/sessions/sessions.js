@@ -12,6 +12,7 @@ import { reconcile, poll } from "../widgets/poll.js"
 import { cell, POLL_MS, listing, lockLink, PAGE, shortZnodeLink, znodeLink } from "../widgets/listing.js"
 import { lockRoles } from "../locks/lock-roles.js"
 import { parent, sortNaturally } from "../connection/path.js"
+import { asProblem } from "../connection/problems.js"
 import { pageSession } from "../connection/page-session.js"
 import { connectionDetails, connectionSummary, isElsewhere, publicName } from "./zookeeper-session.js"
 
@@ -55,7 +56,8 @@ function pathSection(one, more) {
   const title = h("h4")
   const ul = h("ul", { "aria-label": more })
   return { element: h("div", null, title, ul), show: (/** @type {{path: string, mode?: string}[]} */ list) => {
-    fill(title, plural(list.length, one, more), list.length > PAGE && `, the first ${PAGE}`)
+    // The server omits the paths that the user may not read, and does not count them.
+    fill(title, plural(list.length, one, more), " that you may see", list.length > PAGE && `, the first ${PAGE}`)
     reconcile(ul, list.slice(0, PAGE), (w) => `${w.mode} ${w.path}`, (w) => h("li", null, znodeLink(w.path), " ", w.mode))
   } }
 }
@@ -65,6 +67,32 @@ const ownBadge = (app, owner) => pageSession(app).owner === owner && h("span", {
 
 /** @param {App} app @param {string} owner */
 const urlOf = (app, owner) => app.api.url("/v1/sessions/" + encodeURIComponent(owner))
+
+/** Asks for confirmation, and then kills a session.
+ * @param {App} app @param {string} owner @param {SessionDetail} session @param {() => void} onEnded */
+function killDialog(app, owner, session, onEnded) {
+  const url = urlOf(app, owner)
+  /** @param {Action} action */
+  async function run(action) {
+    try {
+      await app.api.write("DELETE", url, { action })
+      app.shell.toast(`Session ${owner} was killed.`, { kind: "good" })
+    } catch (err) {
+      if (asProblem(err).code !== "session_expired") throw err
+      app.shell.toast(`Session ${owner} has already ended.`)
+    }
+    onEnded()
+  }
+  const { ephemerals } = session
+  const watches = isElsewhere(session) ? "its watches" : plural(session.watches.length, "watch", "watches")
+  const warning = `${plural(ephemerals.length, "ephemeral znode")} and ${watches} will be deleted, ` +
+    "as well as any that you may not see. This cannot be undone."
+  openDialog({
+    title: `Kill session ${owner}?`,
+    body: [h("p", null, warning), pathList(ephemerals), curlBox(curl("DELETE", url)).element],
+    buttons: [{ label: `Kill ${owner}`, kind: "danger", run }],
+  })
+}
 
 /** Shows the details of one session.
  * @param {App} app @param {string} owner @param {() => void} ended @param {() => void} close */
@@ -76,16 +104,8 @@ function detail(app, owner, ended, close) {
   const ephemerals = pathSection("ephemeral znode", "ephemeral znodes")
   const watches = pathSection("watch", "watches")
   let last = /** @type {SessionDetail | null} */ (null)
-  const button = h("button", { type: "button", class: "danger small", hidden: true, onclick: () => last && !app.readOnly() && openDialog({
-    title: `Kill session ${owner}?`,
-    body: [h("p", null, `${plural(last.ephemerals.length, "ephemeral znode")} and ${isElsewhere(last) ? "its watches" : plural(last.watches.length, "watch", "watches")} will be deleted. This cannot be undone.`),
-      pathList(last.ephemerals), curlBox(curl("DELETE", url)).element],
-    buttons: [{ label: `Kill ${owner}`, kind: "danger", run: async (action) => {
-      await app.api.write("DELETE", url, { action })
-      app.shell.toast(`Session ${owner} was killed.`, { kind: "good" })
-      now()
-    } }],
-  }) }, "Kill…")
+  const onclick = () => last && !app.readOnly() && killDialog(app, owner, last, now)
+  const button = h("button", { type: "button", class: "danger small", hidden: true, onclick }, "Kill…")
   async function read() {
     const s = await (await app.api.request("GET", url)).json()
     if (app.live.mayAdminister === null) await app.live.checkHealth().catch(() => {}) // The header reports a failure.

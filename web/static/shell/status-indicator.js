@@ -3,6 +3,7 @@
 import { h, fill } from "../widgets/dom.js"
 import { link } from "./route.js"
 import { plural, timeOfDay } from "../widgets/format.js"
+import { outdatePolled } from "../widgets/poll.js"
 
 /** @param {LiveState} s */
 const healthWord = (s) => ({ "": "", risk: "Warning", warning: "Degraded", critical: "Critical" })[s.severity]
@@ -10,10 +11,17 @@ const healthWord = (s) => ({ "": "", risk: "Warning", warning: "Degraded", criti
 /** @param {LiveState} s */
 const isFailing = (s) => s.severity === "warning" || s.severity === "critical"
 
+/** @param {LiveState} s */
+function leaderText({ name, leader }) {
+  if (leader === "?" || name === "offline" || name === "resuming") return "leader not known"
+  return leader ? `leader ${leader}` : "no leader"
+}
+
 /** Describes the state of the live updates. @param {LiveState} s @param {boolean} paused @param {number} waiting */
 export function statusText(s, paused, waiting) {
   const word = {
-    connecting: "Connecting", live: `${isFailing(s) ? `${healthWord(s)} · ` : ""}Live${s.partial ? " (partial)" : ""}`, resuming: "Reconnecting",
+    connecting: s.awaitsData ? "Awaiting data" : "Connecting",
+    live: `${isFailing(s) ? `${healthWord(s)} · ` : ""}Live${s.partial ? " (partial)" : ""}`, resuming: "Reconnecting",
     reset: "Reloading the tree", no_leader: "No leader: read-only", offline: `Offline: as of ${timeOfDay(s.lastResponseAt)}`, signed_out: "Signed out",
     proxy_login: "Signed out at the proxy",
   }[s.name]
@@ -45,11 +53,12 @@ export function statusIndicator(app, container) {
     health.textContent = s.degraded
     fill(text, statusText(s, live.paused, live.waiting))
     indicator.dataset.state = name
-    indicator.title = `${text.textContent}. Member ${app.config.member}, zxid ${s.zxid}, ${s.leader === "?" ? "leader not known yet" : s.leader ? `leader ${s.leader}` : "no leader"}.` +
+    indicator.title = `${text.textContent}. Member ${app.config.member}, zxid ${s.zxid}, ${leaderText(s)}.` +
       (s.partial ? " Too many znodes are expanded to keep all of them up to date. Collapse some of them." : "")
     if (s.name === "live" && !live.paused) delete document.body.dataset.stale
     else document.body.dataset.stale = "yes"
     const news = name === "degraded" ? s.severity : name
+    if (s.name === "offline") outdatePolled()
     if (announced && announced !== news) shell.announce(name === "degraded" ? `${healthWord(s)}: ${s.degraded}` : text.textContent || "")
     announced = news
   }

@@ -1,19 +1,25 @@
 // Polls for data while it is visible.
 
 import { fill, h, patch } from "./dom.js"
-import { problemBox, errorMessage } from "../connection/problems.js"
+import { Problem, problemBox, errorMessage } from "../connection/problems.js"
 import { localTime } from "./format.js"
 
 /** The polled elements whose latest refresh failed. @type {Map<HTMLElement, {lastSuccess: number, message: string}>} */
 const failures = new Map()
 let notice = /** @type {HTMLElement | null} */ (null)
 
-/** The function that refreshes each polled element. @type {WeakMap<Element, () => void>} */
-const refreshers = new WeakMap()
+/** The functions that refresh each polled element, and that mark it as outdated.
+ * @type {WeakMap<Element, {now(): void, outdate(): void}>} */
+const controls = new WeakMap()
 
 /** Refreshes all polled elements in a container at once. @param {Element} container */
 export function refreshPolled(container) {
-  for (const element of container.querySelectorAll("[data-polled]")) refreshers.get(element)?.()
+  for (const element of container.querySelectorAll("[data-polled]")) controls.get(element)?.now()
+}
+
+/** Marks all polled elements as outdated. A request to a frozen member takes much longer to fail. */
+export function outdatePolled() {
+  for (const element of document.querySelectorAll("[data-polled]")) controls.get(element)?.outdate()
 }
 
 /** Creates the one notice that reports the failed refreshes of all polled elements. */
@@ -39,7 +45,7 @@ export function poll(ms, read, show, onError) {
   const error = h("div")
   const body = h("div", { class: "scroll" })
   const element = h("div", { "data-polled": true }, error, body)
-  refreshers.set(element, now)
+  controls.set(element, { now, outdate })
   let lastSuccess = 0
   // The numbers of the latest request and of the latest completed request. Older responses are ignored.
   let latest = 0, completed = 0
@@ -56,11 +62,18 @@ export function poll(ms, read, show, onError) {
     } catch (err) {
       if (id !== latest) return
       completed = id
-      const replacement = onError?.(err, body) || (!lastSuccess && problemBox(err, now))
-      patch(error, replacement)
-      setFailure(replacement ? "" : errorMessage(err))
+      fail(err)
     }
     wait(id)
+  }
+  /** @param {unknown} err */
+  function fail(err) {
+    const replacement = onError?.(err, body) || (!lastSuccess && problemBox(err, now))
+    patch(error, replacement)
+    setFailure(replacement ? "" : errorMessage(err))
+  }
+  function outdate() {
+    if (lastSuccess && !failures.has(element) && !error.firstChild) fail(new Problem({ code: "unreachable" }))
   }
   /** @param {string} message "" if the element does not show old data */
   function setFailure(message) {
@@ -73,7 +86,8 @@ export function poll(ms, read, show, onError) {
   function wait(id) {
     setTimeout(() => {
       if (!element.isConnected) showFailures()
-      else if (id === latest) document.hidden ? wait(id) : now()
+      else if (id === latest && document.hidden) wait(id)
+      else if (id === latest) void now()
     }, ms)
   }
   now()
