@@ -152,5 +152,5 @@ func TestEventsKeepTheFollowedPathInTheURL(t *testing.T) {
 	p.Click("link", "Events")
 	p.Until("the URL names the path", `decodeURIComponent(location.hash).endsWith("path=/app")`)
 	p.Go(m.URL + "/ui/#/events?path=/other")
-	p.See("Now following /other", "1 event, 0 matching.") // The note is not an event.
+	p.See("Now following /other", "0 events.") // Neither the note nor the event of /app counts.
 }

@@ -1,6 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { EventLog, LOG_MAX, ndjson } from "../static/events/events.js"
+import { timeOfChange } from "../static/events/values.js"
 import { Problem } from "../static/connection/problems.js"
 import { Clock } from "./fake-clock.js"
 import { gate, settle, withPolicies } from "./fake-app.js"
@@ -59,10 +60,10 @@ test("a full event log drops its oldest lines and counts them, and clear resets 
     `the sum of dropped and kept lines after clear is ${log.dropped + log.lines.length}, want 0`)
 })
 
-test("an export of the event log has one JSON object on each line", () => {
+test("an export of the event log has one JSON object on each line, and omits an unknown time", () => {
   const out = ndjson([{ n: 1, seen: 0, zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { n: 2, seen: 1, zxid: 3, note: "lost" }])
   assert.deepEqual(out.trimEnd().split("\n").map((l) => JSON.parse(l)), [
-    { seen: "1970-01-01T00:00:00.000Z", zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
+    { zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
 })
 
 test("the log follows the readable subtrees below an unreadable path, and updates them when the login changes", async () => {
@@ -155,4 +156,47 @@ test("the event log reports no gap when its member gets its first state, and rea
   live.emit({ kind: "reset", zxid: 90, reason: "started" })
   assert.deepEqual(log.lines, [])
   assert.equal(log.pastRequest?.zxid, 90)
+})
+
+test("the changes that were missed while the log was stopped are listed in the order of their zxids", async () => {
+  const api = withPolicies({})
+  const live = stream(api)
+  const log = new EventLog(live)
+  log.follow("/app")
+  await settle()
+  live.emit({ kind: "events", zxid: 8, events: [event("/app/older")] })
+  log.follow("")
+  const { get } = api
+  const changes = [{ zxid: 9, time: 1, path: "/app/newer", op: "delete" }]
+  api.get = async (route, ...rest) => (route === "/v1/history" ? { changes } : get(route, ...rest))
+  api.zxid = 9
+  log.follow("/app")
+  await settle()
+  assert.deepEqual(log.select("", "").flatMap((line) => line.path || []), ["/app/older", "/app/newer"])
+})
+
+test("the count of events omits those of the previous path", () => {
+  const live = stream()
+  const log = new EventLog(live)
+  log.follow("/a")
+  live.emit({ kind: "events", zxid: 8, events: [event("/a/one"), event("/a/two")] })
+  log.follow("/b")
+  live.emit({ kind: "events", zxid: 9, events: [event("/b/one")] })
+  log.follow("")
+  assert.equal(log.eventCount(), 1)
+})
+
+test("a replayed event gets the time of its own change, or none", async () => {
+  const line = { path: "/a", zxid: 8, epoch: 0 }
+  const refusal = new Problem({ code: "history_expired", status: 410 })
+  for (const [change, stat, want] of [
+    [{ zxid: 8, time: 100 }, { mzxid: 9, mtime: 300 }, 100],
+    [null, { czxid: 8, ctime: 100, mzxid: 9, mtime: 300 }, 100],
+    [null, { czxid: 2, ctime: 50, mzxid: 8, mtime: 100 }, 100],
+    [{ zxid: 7, time: 50 }, { czxid: 9, ctime: 300, mzxid: 9, mtime: 300 }, 0],
+  ]) {
+    const history = () => (change ? Promise.resolve({ changes: [change] }) : Promise.reject(refusal))
+    const api = { epoch: 0, get: async (route) => (route === "/v1/history" ? history() : { stat }) }
+    assert.equal(await timeOfChange(api, line), want, JSON.stringify([change, stat]))
+  }
 })

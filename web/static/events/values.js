@@ -18,9 +18,7 @@ async function readVersion(api, { path, zxid }, at) {
     if (Number(response.headers.get("Znode-Mzxid")) !== zxid) return null
     return bytes > MAX_VALUE_BYTES ? h("small", null, size(bytes)) : preview(await withType(api, await response.json(), at))
   } catch (err) {
-    const { status } = asProblem(err)
-    if (!status || status === 429 || status >= 502) throw err
-    return null
+    return ignoreRefusal(err)
   } finally {
     body.abort()
   }
@@ -40,4 +38,23 @@ export async function valueOf(api, line) {
   // Zxids repeat after a wipe.
   const value = line.epoch === api.epoch && (await readVersion(api, line) || await readVersion(api, line, line.zxid))
   return value || h("small", null, "no longer available")
+}
+
+/** Returns when an event happened, or 0 if the member no longer knows. It throws if another attempt may succeed. The
+ * history lacks ephemerals and may be turned off, but then the znode itself may still have that version.
+ * @param {App["api"]} api @param {EventLine} line @returns {Promise<number>} */
+export async function timeOfChange(api, { path, zxid, epoch }) {
+  if (epoch !== api.epoch) return 0
+  const history = await api.get("/v1/history", path, { query: { before: zxid + 1, limit: 1 } }).catch(ignoreRefusal)
+  if (history?.changes[0]?.zxid === zxid) return history.changes[0].time
+  const { stat } = await api.get("/v1/tree", path, { query: { depth: 0 } }).catch(ignoreRefusal) ?? {}
+  if (stat?.czxid === zxid) return stat.ctime
+  return stat?.mzxid === zxid ? stat.mtime : 0
+}
+
+/** Returns null for an error that another attempt would repeat, and throws any other. @param {unknown} err */
+function ignoreRefusal(err) {
+  const { status } = asProblem(err)
+  if (!status || status === 429 || status >= 502) throw err
+  return null
 }
