@@ -11,3 +11,12 @@ test("valueSummary shows an added or deleted empty string, unless the znode is a
   assert.equal(valueSummary(undefined, empty, true), false, "a value that is marked as a directory has a summary")
   assert.equal(valueSummary(undefined, { ...empty, stat: { num_children: 1 } }), false, "an empty value with a child has a summary")
 })
+
+test("valueSummary says that a key gets or loses its type, although its value stays", (t) => {
+  page(t, () => {})
+  const plain = { data: "5", type: "number" }
+  const typed = { ...plain, declared: true }
+  assert.match(valueSummary(plain, typed).textContent, /the key gets the type number/)
+  assert.match(valueSummary(typed, plain).textContent, /the key no longer has a type/)
+  assert.doesNotMatch(valueSummary(typed, typed).textContent, /the key/)
+})
