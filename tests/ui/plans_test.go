@@ -61,7 +61,7 @@ func TestAFailedComparisonIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	s := twoSubtrees(t)
 	p := chromium.Open(t, s.URL+"/ui/#/compare?a=%2Fstaging&b=%2Fnew", Options{})
-	p.See("There is no such znode.")
+	p.See("There is no znode at /new. Check the path.")
 	s.put("/new/db", "new-db")
 	p.Click("button", "Try again")
 	p.Find("button", "Copy to B: db")
