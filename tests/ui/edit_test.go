@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -246,4 +247,28 @@ func TestTheEditorPreservesInvisibleCharacters(t *testing.T) {
 	if _, _, body := m.Get("/v1/znodes/bytes"); body != "a\r\nb\r\n" {
 		t.Errorf("/bytes has the data %q, want %q", body, "a\r\nb\r\n")
 	}
+}
+
+// Two users change different keys of one item of a list, which has no name that would identify it.
+func TestAMergeCanKeepTwoEditsOfOneItem(t *testing.T) {
+	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+		const jobs = `[{"job":"api","interval":%q,"timeout":%q}]`
+		s := site{Member: serve(t, nil), t: t}
+		s.put("/jobs", fmt.Sprintf(jobs, "15s", "10s"))
+		p := s.open("/jobs", o)
+		p.Click("button", "Edit")
+		p.Fill("Data of /jobs", fmt.Sprintf(jobs, "15s", "5s"))
+		s.put("/jobs", fmt.Sprintf(jobs, "30s", "10s"))
+		p.Click("button", "Compare")
+		d := p.Within("dialog", "Changed by someone else")
+		if o.Keyboard { // Tab reaches only the first button of a group.
+			d.Click("radio", "Mine")
+			p.Press("ArrowDown", "ArrowDown", "ArrowDown")
+		} else {
+			d.Click("radio", "Combined, with both changes:")
+		}
+		checkAppearance(p, "a conflict within a record")
+		d.Click("button", "Merge")
+		p.Value("Data of /jobs", fmt.Sprintf(jobs, "30s", "5s"))
+	})
 }

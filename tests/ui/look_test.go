@@ -1,8 +1,12 @@
 package ui
 
 import (
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
+	"holt/tests/harness"
 	"holt/tests/tier"
 )
 
@@ -75,4 +79,75 @@ func TestEveryViewFitsAPhone(t *testing.T) {
 		const ends = document.querySelector(".trow .parts:has(.kept[data-text^=READ])")
 		!!ends && ends.clientWidth > 0 && ends.scrollWidth <= ends.clientWidth + 1
 	}`)
+}
+
+// The times left, a dead letter, a type and a gap in the history fit a phone and a wide window in both themes, and work
+// with the keyboard alone.
+func TestQueuesTypesAndGapsWorkInEveryLook(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	wide := Size{1400, 900}
+	for name, o := range map[string]Options{
+		"light-390": {Size: Phone}, "dark-390": {Size: Phone, Dark: true},
+		"light-1400": {Size: wide}, "dark-1400": {Size: wide, Dark: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o.Keyboard = true
+			s := site{Member: serve(t, harness.Env{"HOLT_HISTORY_BYTES": "1MiB"}), t: t}
+			fillQueueAndHistory(s)
+			p := s.open("/jobs", o)
+			p.See("Running attempt 1 by web-1, ", " left", "Delayed for")
+			checkAppearance(p, "the times left")
+
+			p.Go(s.URL + "/ui/#/tree/failed")
+			p.See("Dead letter:")
+			checkAppearance(p, "a dead letter")
+			p.Click("button", "Retry /failed/item-0000000000")
+			checkAppearance(p, "the retry of a dead letter")
+			p.Click("button", "Retry")
+			p.See("Moved /failed/item-0000000000 to /jobs.")
+
+			p.Go(s.URL + "/ui/#/tree/app/port")
+			p.See("No type, and read as: number.")
+			moreAction(p, "Change the type")
+			p.Choose("Type", "number")
+			checkAppearance(p, "the choice of a type")
+			p.Click("button", "Change")
+			p.See("Type: number.")
+			typed := s.mzxid("/app/port")
+
+			p.Go(s.URL + "/ui/#/tree/app?tab=history")
+			p.See("This list may be incomplete.", "the key gets the type number")
+			checkAppearance(p, "a gap in the history")
+			p.Click("button", "Undo this change, zxid "+typed)
+			p.Within("dialog", "Undo a transaction").See("the key no longer has a type")
+			checkAppearance(p, "the undo of a type")
+		})
+	}
+}
+
+// fillQueueAndHistory creates a dead letter, a running and a delayed job, a key, and a busy znode that overflows the history.
+func fillQueueAndHistory(s site) {
+	s.t.Helper()
+	// claim adds a job and claims it. It returns the item's path with the token as a query.
+	claim := func(job, worker string) string {
+		s.send("POST", "/v1/queues/jobs", job)
+		var c struct {
+			Path  string
+			Token int64 `json:"fencing_token"`
+		}
+		if err := json.Unmarshal([]byte(s.send("POST", "/v1/claims/jobs?ttl=30m", worker)), &c); err != nil {
+			s.t.Fatal(err)
+		}
+		return fmt.Sprintf("%s?fencing_token=%d", c.Path, c.Token)
+	}
+	const reason = "the mail server at smtp.example.com:587 refused the connection after 3 attempts"
+	s.send("DELETE", "/v1/queues"+claim("send the invoices", "web-2")+"&to=/failed", reason)
+	claim("resize the images", "web-1")
+	s.send("DELETE", "/v1/claims"+claim("write the report", "web-3")+"&delay=1h", "exit status 3")
+	for i := range 30 {
+		s.put("/app/checkpoint", fmt.Sprint(i, strings.Repeat("x", 50_000)))
+	}
+	s.put("/app/port", "80")
 }

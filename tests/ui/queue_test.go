@@ -112,3 +112,42 @@ func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {
 	}
 	checkAppearance(p, "an outline beside an application")
 }
+
+// Compare, Import and Undo each meet another job with the same number, and add theirs at the end.
+func TestJobsWithTheSameNumberAreAllKept(t *testing.T) {
+	tier.Long(t)
+	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+		s := site{Member: serve(t, nil), t: t}
+		s.send("POST", "/v1/queues/from", "copied")
+		s.send("POST", "/v1/queues/jobs", "deleted")
+		p := s.open("/jobs", o)
+		deleteShownSubtree(p, "jobs")
+		s.send("POST", "/v1/queues/jobs", "newer")
+		p.Click("button", "Undo")
+		p.See("New jobs have the numbers of the deleted ones")
+		checkAppearance(p, "an undo that meets a new job")
+		p.Click("button", "Add the jobs at the end")
+		p.See("with 1 job under new numbers")
+
+		p.Go(s.URL + "/ui/#/compare?a=/from&b=/jobs")
+		p.Click("button", "Copy to B: item-0000000000")
+		p.Within("dialog", "Copy a job").See("is another job with the same number", "copied")
+		checkAppearance(p, "a copy that meets another job")
+		p.Click("button", "Add at the end")
+		p.See("The job was added to /jobs.")
+
+		p.Go(s.URL + "/ui/#/tree/jobs")
+		p.AwaitZnode()
+		useAction(p, "Import")
+		chooseFile(p, "dialog", "jobs.ndjson", `{"path":"/jobs/item-0000000000","data":"imported"}`)
+		d := p.Within("dialog", "Import")
+		d.Choose("Jobs", "Add them at the end of their queues")
+		d.See("1 new", "at the end of the queue")
+		checkAppearance(p, "an import that meets another job")
+		d.Click("button", "Import")
+		p.See("1 created")
+		for i, want := range []string{"newer", "deleted", "copied", "imported"} {
+			s.wantData(fmt.Sprintf("/jobs/item-%010d", i), want)
+		}
+	})
+}

@@ -63,6 +63,16 @@ func toTree(p *Page) {
 	}
 }
 
+// useAction chooses an action of the shown znode, which has either a button or an item in its menu.
+func useAction(p *Page, name string) {
+	p.t.Helper()
+	if p.Has("button", name) {
+		p.Click("button", name)
+	} else {
+		moreAction(p, name)
+	}
+}
+
 // search opens the search dialog and enters a text.
 func search(p *Page, text string) {
 	p.t.Helper()
