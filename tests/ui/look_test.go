@@ -104,6 +104,7 @@ func TestQueuesTypesAndGapsWorkInEveryLook(t *testing.T) {
 			p.See("Dead letter:")
 			checkAppearance(p, "a dead letter")
 			p.Click("button", "Retry /failed/item-0000000000")
+			p.Value("Queue", "/jobs")
 			checkAppearance(p, "the retry of a dead letter")
 			p.Click("button", "Retry")
 			p.See("Moved /failed/item-0000000000 to /jobs.")
@@ -118,10 +119,10 @@ func TestQueuesTypesAndGapsWorkInEveryLook(t *testing.T) {
 			typed := s.mzxid("/app/port")
 
 			p.Go(s.URL + "/ui/#/tree/app?tab=history")
-			p.See("This list may be incomplete.", "the key gets the type number")
+			p.See("This list may be incomplete.", "The key gets the type number")
 			checkAppearance(p, "a gap in the history")
 			p.Click("button", "Undo this change, zxid "+typed)
-			p.Within("dialog", "Undo a transaction").See("the key no longer has a type")
+			p.Within("dialog", "Undo a transaction").See("The key no longer has a type")
 			checkAppearance(p, "the undo of a type")
 		})
 	}

@@ -14,8 +14,8 @@ const MAX_REPLAY = 20000 // the maximum number of zxids to replay; a tab that is
 
 /** Merges the subscriptions of all tabs and forwards every event to each of them. A tab sends {subscription: {paths,
  * recursive, since, login, server}}, {members}, {ping}, {kick}, {bye}, and {taken} to acknowledge a batch. The hub
- * sends batches of {name, data, seen} from the server, of {link, server, zxid, leader, partial, whole}, where whole means
- * that all requested events were replayed, and of {lost}, which asks the tab to subscribe again. */
+ * sends batches of {name, data, seen} from the server, of {link, server, zxid, leader, partial, whole}, where
+ * whole means that all requested events were replayed, and of {lost}, which asks the tab to subscribe again. */
 export class Hub {
   constructor() {
     this.tabs = /** @type {Map<Outbox, {subscription: Required<Subscription>, lastSeenAt: number}>} */ (new Map())

@@ -17,7 +17,9 @@ async function setUpComparison(t, znodes, b = "/b") {
   const set = (path, more) => stored.set(path, { mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, ...more, stat: { version: 0, aversion: 0, czxid: ++zxid, num_children: 0, ...stored.get(path)?.stat, ...more.stat } })
   for (const [path, more] of Object.entries(znodes)) set(path, typeof more === "string" ? { data: more } : more)
   function applyOp(o) {
-    if (o.mode === "persistent_sequential") o = { ...o, mode: "persistent", path: o.path + String(++zxid).padStart(10, "0") }
+    if (o.mode === "persistent_sequential") {
+      o = { ...o, mode: "persistent", path: o.path + String(++zxid).padStart(10, "0") }
+    }
     const z = stored.get(o.path)
     if (o.op === "raise") return o
     if (o.op === "create" ? z : !z || (o.version ?? (o.op === "set_acl" ? z.stat.aversion : z.stat.version)) !== (o.op === "set_acl" ? z.stat.aversion : z.stat.version) || (o.czxid ?? z.stat.czxid) !== z.stat.czxid) throw new Error(z ? "bad_version" : "no_node")
@@ -275,7 +277,8 @@ test("a copy asks before it replaces or overtakes a job, and can add it at the e
     [5, /would run before \/b\/item-0000000005/, "Keep its number", ["copied", "waiting"]],
   ]) {
     for (const [choice, want] of [["Add at the end", ["waiting", "copied"]], [keepNumber, afterKeeping]]) {
-      const w = await setUpComparison(t, { "/a": "", [`/a/${item(0)}`]: "copied", "/b": "", [`/b/${item(number)}`]: "waiting" })
+      const queues = { "/a": "", [`/a/${item(0)}`]: "copied", "/b": "", [`/b/${item(number)}`]: "waiting" }
+      const w = await setUpComparison(t, queues)
       await clickInList(t, w, "Copy to B")
       assert.match(w.p.text(), question)
       assert.deepEqual(w.writes, [])

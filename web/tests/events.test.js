@@ -63,7 +63,8 @@ test("a full event log drops its oldest lines and counts them, and clear resets 
 test("an export of the event log has one JSON object on each line, and omits an unknown time", () => {
   const out = ndjson([{ n: 1, seen: 0, zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { n: 2, seen: 1, zxid: 3, note: "lost" }])
   assert.deepEqual(out.trimEnd().split("\n").map((l) => JSON.parse(l)), [
-    { zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
+    { zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" },
+    { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
 })
 
 test("the log follows the readable subtrees below an unreadable path, and updates them when the login changes", async () => {

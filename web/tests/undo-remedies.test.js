@@ -5,7 +5,8 @@ import { errorResponse, newAction, page, serverResponse, settle } from "./fake-a
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const local = [{ scheme: "ip", id: "::1", perms: "cdrwa" }]
-const line = (path, data = "", acl = open) => ({ path, mode: "persistent", data, encoding: "utf8", acl, stat: { czxid: 9 } })
+const line = (path, data = "", acl = open) =>
+  ({ path, mode: "persistent", data, encoding: "utf8", acl, stat: { czxid: 9 } })
 
 /** Undoes the delete of some lines on a server that has the existing ones. Its history has a delete of every znode at
  * zxid 6, which it can undo if historyWorks is set. Returns the page, the applied transactions and the error. */

@@ -16,7 +16,8 @@ test("valueSummary says that a key gets or loses its type, although its value st
   page(t, () => {})
   const plain = { data: "5", type: "number" }
   const typed = { ...plain, declared: true }
-  assert.match(valueSummary(plain, typed).textContent, /the key gets the type number/)
-  assert.match(valueSummary(typed, plain).textContent, /the key no longer has a type/)
-  assert.doesNotMatch(valueSummary(typed, typed).textContent, /the key/)
+  assert.match(valueSummary(plain, typed).textContent, /The key gets the type number/)
+  assert.match(valueSummary(typed, plain).textContent, /The key no longer has a type/)
+  assert.match(valueSummary(typed, { data: "auto" }).textContent, /5.*auto.*no longer typed/)
+  assert.doesNotMatch(valueSummary(typed, typed).textContent, /key|typed/)
 })

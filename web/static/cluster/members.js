@@ -81,9 +81,9 @@ export function membersCard(app, onChange) {
   function showUnknown() {
     summary.className = "verdict"
     fill(summary, "The state of the members is unknown, because it could not be read again.")
-    const row = (/** @type {Member} */ m) => [h("th", { scope: "row" }, h("bdi", null, visible(m.id))), cell("unknown"), addressCell(m)]
-    patch(table, tableHead(unknownColumns),
-      h("tbody", null, known.map((m) => labelled(unknownColumns, h("tr", { "data-key": m.id }, row(m))))))
+    const rows = known.map((m) => h("tr", { "data-key": m.id },
+      h("th", { scope: "row" }, h("bdi", null, visible(m.id))), cell("unknown"), addressCell(m)))
+    patch(table, tableHead(unknownColumns), h("tbody", null, rows.map((row) => labelled(unknownColumns, row))))
     fill(footer)
     backup.hidden = true
   }

@@ -9,7 +9,8 @@ import { h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
 import { pathText } from "../../widgets/helpers.js"
 
-/** A job at its new path. replaces is true if another job is there. @typedef {{path: string, replaces: boolean}} CopiedJob */
+/** A job at its new path. replaces is true if another job is there.
+ * @typedef {{path: string, replaces: boolean}} CopiedJob */
 
 /** A job that would replace or overtake another. overtaken is absent if it replaces one, or if the queue is too long to
  * tell. isHidden is set if the user may not list the queue.
@@ -58,7 +59,8 @@ export async function findClashes(app, jobs, signal) {
 /** Returns the queues in which the clashes occur. @param {Clash[]} clashes */
 export const queuesOf = (clashes) => new Set(clashes.map(({ path }) => parent(path)))
 
-/** Returns the op that adds a job at the end of the queue that contains a path. @param {TreeLine} job @param {string} path */
+/** Returns the op that adds a job at the end of the queue that contains a path.
+ * @param {TreeLine} job @param {string} path */
 export function appendOp(job, path) {
   const [op] = createOps([job], () => withoutNumber(path))
   return { ...op, mode: op.mode.replace("persistent", "persistent_sequential") }
@@ -71,7 +73,7 @@ function describeClash({ path, replaces, overtaken }) {
   return [pathText(path), " may run before jobs that are waiting."]
 }
 
-/** Explains the clashes, and what it means to add a job at the end instead. @param {Clash[]} clashes */
+/** Explains the clashes, and the effects of adding a job at the end instead. @param {Clash[]} clashes */
 export function clashNotice(clashes) {
   const omitted = clashes.length - CLASHES_SHOWN
   return h("div", { class: "notice" },

@@ -43,7 +43,7 @@ async function undoWithHistory({ app, entry, finish }, path) {
   const onDone = () => roots.length === 1 && finish()
   const run = () => undoTransactionDialog(app, scope, deletion.zxid, onDone)
   return {
-    about: h("p", null, "The history can undo the delete, and keeps the znodes that were added since. It shows a preview first."),
+    about: h("p", null, "The history can undo the delete, and keeps the znodes that were added since."),
     button: { label: "Undo with the history…", kind: "main", run },
   }
 }
@@ -85,7 +85,8 @@ async function appendJobs({ app, entry, finish }) {
   async function run(action) {
     await txnWithRaises(app, action, [...checks, ...writes], raiseOps(created))
     if (!changed.length) finish()
-    toastSuccess(app, `${plural(writes.length, "znode")} restored, with ${plural(jobs.length, "job")} under new numbers.`)
+    const restored = plural(writes.length, "znode")
+    toastSuccess(app, `${restored} restored, with ${plural(jobs.length, "job")} under new numbers.`)
   }
   return {
     about: [

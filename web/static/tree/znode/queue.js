@@ -38,9 +38,10 @@ export function deadLetterNote(app, { path, state, dead_letter: record }) {
   if (!record || state !== "ready") return null
   const retry = () => import("../actions/retry.js").then((m) => m.retryDialog(app, path, record), app.shell.showError)
   return [
-    " ", writeButton("Retry…", `Retry ${visiblePath(path)}`, retry),
     " Dead letter: ", h("bdi", null, visible(record.reason)),
-    ". It was ", pathText(record.from), "; ", h("bdi", null, visible(record.worker || "a worker")), ` gave up at attempt ${count(record.attempts)}.`,
+    ". It was ", pathText(record.from), "; ",
+    h("bdi", null, visible(record.worker || "a worker")), ` gave up at attempt ${count(record.attempts)}. `,
+    writeButton("Retry…", `Retry ${visiblePath(path)}`, retry),
   ]
 }
 

@@ -107,8 +107,8 @@ export function hunksView(label, hunks) {
   const rows = hunks.map(({ same, sides, head }, i) => {
     if (left <= 0) return head
     const block = (/** @type {number} */ from, /** @type {number} */ to) => h("div", { class: same ? "sides same" : "sides" }, sides.map((s) =>
-      h(s.sign === "-" ? "del" : s.sign.trim() ? "ins" : "div", { class: "lines", "data-name": s.name }, s.lines.slice(from, to).map((l, n) =>
-        h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ",
+      h(s.sign === "-" ? "del" : s.sign.trim() ? "ins" : "div", { class: "lines", "data-name": s.name },
+        s.lines.slice(from, to).map((l, n) => h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ",
           lineView(l, counterpart(sides, s.lines, from + n)))))))
     const max = Math.max(...sides.map((s) => s.lines.length))
     left -= same ? Math.min(max, 2 * CONTEXT) : max
