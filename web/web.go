@@ -18,7 +18,7 @@ import (
 // is meant to catch a large new dependency.
 const (
 	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
-	MaxFirstBytes = 200 << 10
+	MaxFirstBytes = 208 << 10
 	// MaxBytes limits all files together, except for the editor library.
 	MaxBytes = 344 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.

@@ -14,6 +14,8 @@ const below = (path, top) => path === top || path.startsWith(top + "/")
 async function setUpComparison(t, znodes, b = "/b") {
   const stored = new Map(), writes = [], w = { onWrite: null, policies: [] }
   let zxid = 10
+  // On a slow machine, a comparison would otherwise yield to a timer, for which settle does not wait.
+  t.mock.method(performance, "now", () => 0)
   const set = (path, more) => stored.set(path, { mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, ...more, stat: { version: 0, aversion: 0, czxid: ++zxid, num_children: 0, ...stored.get(path)?.stat, ...more.stat } })
   for (const [path, more] of Object.entries(znodes)) set(path, typeof more === "string" ? { data: more } : more)
   function applyOp(o) {
