@@ -44,7 +44,8 @@ func TestInitEndsTheWaitWithOneWrite(t *testing.T) {
 	for attempt := range 2 {
 		got := read[wire.Cluster](s.do("POST /v1/cluster/init").is(200))
 		if got.AwaitingData || got.Zxid != 1 || got.Initialized != (attempt == 0) {
-			t.Errorf("attempt %d returned %+v, want a cluster that serves clients at zxid 1, initialized only by attempt 0", attempt, got)
+			t.Errorf("attempt %d returned %+v, want a serving cluster at zxid 1, initialized only by attempt 0",
+				attempt, got)
 		}
 		s.do("GET /v1/znodes/").is(200)
 		s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2"}}})

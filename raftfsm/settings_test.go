@@ -304,7 +304,8 @@ func TestALoneMemberWhoseSettingsNameOthersWaitsOnlyWhileItIsEmpty(t *testing.T)
 		c.Restart(0)
 		wantAwaitsData(t, c, false)
 
-		if _, err := c.Node(0).Propose(t.Context(), &znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}); err != nil {
+		write := &znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}
+		if _, err := c.Node(0).Propose(t.Context(), write); err != nil {
 			t.Fatalf("Propose() = %v, want nil", err)
 		}
 		namesOthers = true

@@ -118,7 +118,8 @@ func TestDataWatcherAdvisesARestoreOnlyIfNoOtherDataCouldBeLost(t *testing.T) {
 				advice = append(advice, failure.Action)
 			}
 			if stopped != tt.wantStop || len(advice) != 1 || !strings.Contains(advice[0], tt.want) {
-				t.Errorf("the member stops: %t, with the advice %q; want %t and only %q", stopped, advice, tt.wantStop, tt.want)
+				t.Errorf("the member stops: %t, with the advice %q; want %t and only %q", stopped, advice,
+					tt.wantStop, tt.want)
 			}
 			if err := f.TrialWrite(nil); err == nil {
 				t.Error("TrialWrite() in the volume succeeded, want an error")

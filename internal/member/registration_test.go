@@ -78,7 +78,8 @@ func TestAJoiningMemberRegistersUntilItIsListed(t *testing.T) {
 	begin := func() *registration {
 		_, err := os.Stat(mark)
 		i := &registration{node: node, self: n2At("n2:7071", false).Member, voter: true, urls: []string{"", s.URL},
-			log: slog.New(slog.DiscardHandler), client: client.New, markJoined: func() error { return os.WriteFile(mark, nil, 0o600) }}
+			log: slog.New(slog.DiscardHandler), client: client.New,
+			markJoined: func() error { return os.WriteFile(mark, nil, 0o600) }}
 		i.joining.Store(os.IsNotExist(err))
 		return i
 	}

@@ -142,8 +142,10 @@ type deferredListener struct {
 	bound net.Listener // nil until the address is bound
 }
 
-func newDeferredListener(addr *net.TCPAddr, folder *raftfsm.Folder, log *slog.Logger, imported func() znode.Zxid) *deferredListener {
-	l := &deferredListener{addr: addr, imported: imported, folder: folder, log: log, status: background.Track(log, zooKeeperPortTask)}
+func newDeferredListener(addr *net.TCPAddr, folder *raftfsm.Folder, log *slog.Logger,
+	imported func() znode.Zxid) *deferredListener {
+	l := &deferredListener{addr: addr, imported: imported, folder: folder, log: log,
+		status: background.Track(log, zooKeeperPortTask)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	if text, err := textfile.Read(filename.Join(folder.Dir, staleImportFile), maxNoteBytes); err == nil {
 		_, _ = fmt.Sscan(string(text), &l.stale) // The file is written atomically.

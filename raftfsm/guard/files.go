@@ -38,8 +38,8 @@ func (osFiles) SyncDir(dir string) error {
 	return nil
 }
 
-// ownFiles implements files for a directory that is in use. Another directory can take its name at any time, as when a volume is
-// mounted late. A write by name would then damage the data there, so ownFiles refuses it.
+// ownFiles implements files for a directory that is in use. Another directory can take its name at any time, as when a
+// volume is mounted late. A write by name would then damage the data there, so ownFiles refuses it.
 type ownFiles struct {
 	files
 	check func() error // returns an error unless the name of the data directory still leads to it
@@ -130,7 +130,8 @@ func readSmallFile(path string, limit int64) ([]byte, error) {
 // OpenDir opens the data directory. It fails while another directory has taken its place.
 func (s *Store) OpenDir() (*os.Root, error) { return s.files.OpenDir(s.dir) }
 
-// WriteFile atomically creates or replaces a file of the data directory, and returns once it is durable. It fails like OpenDir.
+// WriteFile atomically creates or replaces a file of the data directory, and returns once it is durable. It fails like
+// OpenDir.
 func (s *Store) WriteFile(name string, b []byte) error {
 	return writeFile(s.files, filename.Join(s.dir, name), b)
 }

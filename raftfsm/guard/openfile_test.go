@@ -134,8 +134,8 @@ func TestAppendsContinueWhileTheNextStartWouldFindThem(t *testing.T) {
 	}
 }
 
-// On a FUSE file system that identifies files by their paths, a handle of the replaced journal describes its replacement, while the
-// log still writes to the original.
+// On a FUSE file system that identifies files by their paths, a handle of the replaced journal describes its
+// replacement, while the log still writes to the original.
 func TestCheckFilesNoticesAReplacedJournalThatHasTheSameNumbers(t *testing.T) {
 	store, logs, dir := openGuardedStore(t)
 	path := filepath.Join(dir, JournalFile)

@@ -46,8 +46,9 @@ func (b *Bolt) Shrink() error {
 	if worth, err := b.worthShrinking(); !worth || err != nil {
 		return err
 	}
-	// Reopening a path that now names a copy would exchange the log and the vote for older ones, and the rename would destroy
-	// the log of another directory. The path is checked again after each slow step, with a handle that outlasts b.file.
+	// Reopening a path that now names a copy would exchange the log and the vote for older ones, and the rename would
+	// destroy the log of another directory. The path is checked again after each slow step, with a handle that outlasts
+	// b.file.
 	original, err := os.Open(b.path)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errShrinkAborted, err)

@@ -30,12 +30,14 @@ func renderBeside(t *testing.T, existing map[string]node) objects {
 	} {
 		var resources []object
 		for _, kind := range kinds {
-			resources = append(resources, object{"name": strings.ToLower(kind) + "s", "kind": kind, "namespaced": true, "verbs": []string{"get"}})
+			resources = append(resources, object{"name": strings.ToLower(kind) + "s", "kind": kind,
+				"namespaced": true, "verbs": []string{"get"}})
 		}
 		path := "/api/v1"
 		if group, _, ok := strings.Cut(version, "/"); ok {
 			path = "/apis/" + version
-			groups = append(groups, object{"name": group, "versions": []object{{"groupVersion": version, "version": "v1"}}})
+			groups = append(groups, object{"name": group,
+				"versions": []object{{"groupVersion": version, "version": "v1"}}})
 		}
 		responses[path] = object{"kind": "APIResourceList", "groupVersion": version, "resources": resources}
 	}
@@ -60,13 +62,15 @@ func renderBeside(t *testing.T, existing map[string]node) objects {
 	if err := os.WriteFile(kubeconfig, fmt.Appendf(nil, config, server.URL), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return render(t, "holt", "--kubeconfig="+kubeconfig, "--dry-run=server", "--disable-openapi-validation", "--take-ownership")
+	return render(t, "holt", "--kubeconfig="+kubeconfig, "--dry-run=server", "--disable-openapi-validation",
+		"--take-ownership")
 }
 
 // runHooks stores the ConfigMaps that are hooks for an event.
 func (all objects) runHooks(event string, configMaps map[string]node) {
 	for _, o := range all {
-		if o.text("kind") == "ConfigMap" && slices.Contains(strings.Split(o.text("metadata annotations helm.sh/hook"), ","), event) {
+		if o.text("kind") == "ConfigMap" &&
+			slices.Contains(strings.Split(o.text("metadata annotations helm.sh/hook"), ","), event) {
 			configMaps[o.text("metadata name")] = o
 		}
 	}
@@ -81,8 +85,9 @@ func earlySubcommand(job node, configMaps map[string]node) string {
 	return env[strings.Trim(container.at("args").items()[1].String(), "$()")]
 }
 
-// An installation passes the post-renderer, and its ordinary Job initializes the cluster only until the installation ends or is rolled
-// back. That also holds beside the hooks' ConfigMaps, which a cleanup by name leaves behind, but holt-replicas prevents it.
+// An installation passes the post-renderer, and its ordinary Job initializes the cluster only until the installation
+// ends or is rolled back. That also holds beside the hooks' ConfigMaps, which a cleanup by name leaves behind, but
+// holt-replicas prevents it.
 func TestOnlyANewInstallationInitializesItsCluster(t *testing.T) {
 	t.Parallel()
 	configMaps := map[string]node{}
@@ -96,15 +101,18 @@ func TestOnlyANewInstallationInitializesItsCluster(t *testing.T) {
 		all.runHooks("post-install", configMaps)
 		after, afterRollback := earlySubcommand(job, configMaps), earlySubcommand(job, rolledBack)
 		if during != "init" || after != "status" || afterRollback != "status" {
-			t.Fatalf("installation %d runs %q, then %q, and after a rollback %q; want init, status and status", installation, during, after, afterRollback)
+			t.Fatalf("installation %d runs %q, then %q, and after a rollback %q; want init, status and status",
+				installation, during, after, afterRollback)
 		}
 		if all.get(t, "Secret/holt-auth").text("immutable") != "" {
 			t.Error("an installation has an immutable Secret, want one whose passwords can be changed")
 		}
 
 		configMaps["holt-replicas"] = all.get(t, "ConfigMap/holt-replicas")
-		if slices.ContainsFunc(renderBeside(t, configMaps), func(o node) bool { return strings.Contains(o.String(), `"init"`) }) {
-			t.Errorf("installation %d is followed by one that initializes beside holt-replicas, want none", installation)
+		initializes := func(o node) bool { return strings.Contains(o.String(), `"init"`) }
+		if slices.ContainsFunc(renderBeside(t, configMaps), initializes) {
+			t.Errorf("installation %d is followed by one that initializes beside holt-replicas, want none",
+				installation)
 		}
 		delete(configMaps, "holt-replicas")
 	}

@@ -65,8 +65,8 @@ const postRenderer = "unique-names"
 // noPostRenderer is the flag for a chart that would not pass the post-renderer.
 const noPostRenderer = "--post-renderer="
 
-// requireUniqueNames copies a release, and rejects two objects of one kind and name. So does kustomize, through which Flux passes
-// every release.
+// requireUniqueNames copies a release, and rejects two objects of one kind and name. So does kustomize, through which
+// Flux passes every release.
 func requireUniqueNames(in io.Reader, out io.Writer) error {
 	release, err := io.ReadAll(in)
 	if err != nil {

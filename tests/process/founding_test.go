@@ -142,8 +142,9 @@ func TestDevelopmentClustersServeWithoutInit(t *testing.T) {
 	}
 }
 
-// Provisioning may start a host's unit before it has written the settings, and restart the unit afterwards. Such a member has begun
-// as a cluster of one. It must serve no client and name the remedy, after which the three hosts form one cluster.
+// Provisioning may start a host's unit before it has written the settings, and restart the unit afterwards. Such a
+// member has begun as a cluster of one. It must serve no client and name the remedy, after which the three hosts form
+// one cluster.
 func TestThreeHostsFormOneClusterInEveryOrderOfUnitAndSettings(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"a secret of the tests", ""} {
@@ -181,12 +182,14 @@ func testProvisioningOrder(t *testing.T, order, secret string) {
 	const remedy = "move its data directory aside"
 	for _, m := range early {
 		m.Ready().AwaitLog(remedy)
-		if status, _, body := m.Get("/v1/znodes/"); status != http.StatusServiceUnavailable || !strings.Contains(body, remedy) {
+		if status, _, body := m.Get("/v1/znodes/"); status != http.StatusServiceUnavailable ||
+			!strings.Contains(body, remedy) {
 			t.Errorf("a read at %s got %d %s, want 503 with the remedy", m.Name, status, body)
 		}
 		wantExit(t, 7, remedy, "cluster", "init", "--endpoints", m.URL)
 		for _, subcommand := range []string{"status", "doctor"} {
-			if _, out := holt(t, subcommand, "--endpoints", m.URL); !strings.Contains(strings.Join(strings.Fields(out), " "), remedy) {
+			_, out := holt(t, subcommand, "--endpoints", m.URL)
+			if !strings.Contains(strings.Join(strings.Fields(out), " "), remedy) {
 				t.Errorf("holt %s at %s does not name the remedy:\n%s", subcommand, m.Name, out)
 			}
 		}
@@ -210,7 +213,8 @@ func testProvisioningOrder(t *testing.T, order, secret string) {
 	}
 }
 
-// A single member without a peer secret normally serves at once. Its backups show that an empty data directory is a loss.
+// A single member without a peer secret normally serves at once. Its backups show that an empty data directory is a
+// loss.
 func TestAWipedMemberAwaitsDataBesideItsBackups(t *testing.T) {
 	t.Parallel()
 	m, backups := bin.NewMember(t, "a"), t.TempDir()

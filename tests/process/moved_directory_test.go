@@ -61,7 +61,8 @@ func TestAMemberWithoutItsDirectoryAcknowledgesNoWrite(t *testing.T) {
 	}
 }
 
-// A member starts on the bare mount point of its volume, which then appears. It exits, so that its supervisor starts it on the volume.
+// A member starts on the bare mount point of its volume, which then appears. It exits, so that its supervisor starts it
+// on the volume.
 func TestAMemberWithoutDataExitsWhenItsVolumeIsMountedLate(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a")
@@ -80,8 +81,10 @@ func TestAMemberWithoutDataExitsWhenItsVolumeIsMountedLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The systemd unit restarts a member after any failure but status 2.
-	if status := m.Exit(time.Minute); status == 0 || status == 2 || !strings.Contains(m.Log.String(), "start the member again") {
-		t.Errorf("the member exited with status %d, want one that causes a restart, and that advice:\n%s", status, m.Log)
+	if status := m.Exit(time.Minute); status == 0 || status == 2 ||
+		!strings.Contains(m.Log.String(), "start the member again") {
+		t.Errorf("the member exited with status %d, want one that causes a restart, and that advice:\n%s", status,
+			m.Log)
 	}
 	m.Start().Ready()
 	if _, err := c.Get(t.Context(), "/config", client.Linearizable); err != nil {

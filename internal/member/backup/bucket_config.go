@@ -141,7 +141,8 @@ func namedSection(file *ini.File, kind, name string) (section *ini.Section) {
 	return section
 }
 
-// readProfile returns the settings of the selected profile. Those in the credentials file override the configuration file's.
+// readProfile returns the settings of the selected profile. Those in the credentials file override the configuration
+// file's.
 func readProfile() (map[string]string, error) {
 	file, err := readAWSFile("AWS_CONFIG_FILE", "config")
 	if err != nil {

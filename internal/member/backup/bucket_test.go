@@ -243,7 +243,8 @@ func TestTheCredentialsFileOverridesTheEndpointAndTheRegion(t *testing.T) {
 	for chosen, want := range map[string]string{"": "north http://localhost:2", "b": "east "} {
 		t.Setenv("AWS_PROFILE", chosen)
 		if profile, err := readProfile(); err != nil || profile["region"]+" "+profile["endpoint_url"] != want {
-			t.Errorf("with AWS_PROFILE=%s, readProfile() = %v, %v; want the region and endpoint %q", chosen, profile, err, want)
+			t.Errorf("with AWS_PROFILE=%s, readProfile() = %v, %v; want the region and endpoint %q", chosen, profile,
+				err, want)
 		}
 	}
 }

@@ -36,7 +36,8 @@ func TestAllAttemptsOfInitShareOneTimeout(t *testing.T) {
 		const timeout = 15 * time.Second
 		begun := time.Now()
 		member := fallingSilent{at: begun.Add(timeout - 2*time.Second)}
-		c, err := client.New(client.Config{Endpoints: []string{"http://n1.test"}, Timeout: timeout, HTTP: &http.Client{Transport: member}})
+		c, err := client.New(client.Config{Endpoints: []string{"http://n1.test"}, Timeout: timeout,
+			HTTP: &http.Client{Transport: member}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +45,8 @@ func TestAllAttemptsOfInitShareOneTimeout(t *testing.T) {
 		var cmd clusterInitCmd
 		cmd.Timeout = timeout
 		err = cmd.Run(t.Context(), &cli.Console{Out: io.Discard, Err: io.Discard}, c)
-		if took := time.Since(begun); took < timeout || took > timeout+initGrace || !errors.Is(err, client.ReconfigUnsafe) {
+		if took := time.Since(begun); took < timeout || took > timeout+initGrace ||
+			!errors.Is(err, client.ReconfigUnsafe) {
 			t.Errorf("Run() = %v after %v, want the member's refusal after %v", err, took, timeout)
 		}
 	})
