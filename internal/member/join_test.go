@@ -2,12 +2,17 @@ package member
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
+	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/internal/base/setting"
 )
@@ -66,20 +71,43 @@ func TestAMemberJoinsOnlyIfItCanHoldTheState(t *testing.T) {
 	}
 }
 
-// A member's client always has TLS settings, so it would take every URL without a scheme for https.
-func TestAJoinURLWithoutASchemeIsPlaintextUnlessThereIsACAOrACertificate(t *testing.T) {
-	for _, tt := range []struct {
-		cfg  Config
-		want string
-	}{
-		{Config{}, "http://a:7070"},
-		{Config{PeerTLSCA: "ca.crt"}, "http://a:7070"},
-		{Config{CA: "ca.crt"}, "https://a:7070"},
-		{Config{TLSCert: "m.crt"}, "https://a:7070"},
-	} {
-		tt.cfg.Join = []string{"a:7070", "http://b:7070"}
-		if got := tt.cfg.joinURLs("m"); len(got) != 2 || got[0] != tt.want || got[1] != "http://b:7070" {
-			t.Errorf("with %+v, joinURLs() = %v, want %s and http://b:7070", tt.cfg, got, tt.want)
-		}
+// wrongHost refuses every request as a member with TLS refuses plaintext, and records its scheme and whether it has a login.
+type wrongHost []string
+
+func (w *wrongHost) RoundTrip(r *http.Request) (*http.Response, error) {
+	*w = append(*w, fmt.Sprint(r.URL.Scheme, " ", r.Header.Get("Authorization") != ""))
+	body := io.NopCloser(strings.NewReader(`{"code":"wrong_host"}`))
+	return &http.Response{StatusCode: http.StatusMisdirectedRequest, Header: http.Header{}, Body: body, Request: r}, nil
+}
+
+// A URL without a scheme is plaintext unless there is a certificate. If its member requires TLS, it must not get the login.
+func TestAJoinURLWithoutASchemeGetsNoLoginInPlaintext(t *testing.T) {
+	for certificate, want := range map[string]string{"": "http false", "m.crt": "https true"} {
+		synctest.Test(t, func(t *testing.T) {
+			var requests wrongHost
+			m := &member{cfg: Config{PeerSecret: "a secret", TLSCert: certificate, Join: []string{"m1:7070"}}}
+			c, err := m.clientOf(client.Config{Endpoints: m.cfg.joinURLs("m"), HTTP: &http.Client{Transport: &requests}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			if _, err := c.Cluster(t.Context()); err == nil || !slices.Equal(slices.Compact(requests), wrongHost{want}) {
+				t.Errorf("with the certificate %q, Cluster() = %v after the requests %q, want an error after %q", certificate, err, requests, want)
+			}
+		})
+	}
+}
+
+func TestTheFormerSecretIsNotAddedToARequestWithoutALogin(t *testing.T) {
+	var requests wrongHost
+	var useFormer atomic.Bool
+	useFormer.Store(true)
+	res, err := rotatingTransport{&requests, "former", &useFormer}.RoundTrip(httptest.NewRequest(http.MethodGet, "http://m1/v1/", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	res.Body.Close()
+	if want := (wrongHost{"http false"}); !slices.Equal(requests, want) {
+		t.Errorf("the requests are %q, want %q", requests, want)
 	}
 }

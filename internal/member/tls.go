@@ -163,15 +163,21 @@ func (c Config) outboundTLS() (*tls.Config, error) {
 }
 
 // clientOf returns a client that calls other members as a member. It logs in with the peer secret if there is one, and
-// otherwise with the peer certificate.
+// otherwise with the peer certificate. As for any client, an endpoint without a scheme means https if there is a CA or a
+// certificate. Peer certificates do not count.
 func (m *member) clientOf(cfg client.Config) (*client.Client, error) {
-	var err error
-	if cfg.TLS, err = m.cfg.outboundTLS(); err != nil {
+	secure, err := m.cfg.outboundTLS()
+	if err != nil {
 		return nil, err
 	}
 	cfg.User, cfg.Password = m.cfg.PeerSecret.memberLogin()
 	dialer := net.Dialer{Timeout: peer.DialTimeout} // A dead machine must leave time to ask the next member.
-	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: cfg.TLS, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: secure, DisableKeepAlives: true}
+	if m.cfg.CA != "" || m.cfg.TLSCert != "" {
+		cfg.TLS = secure
+	} else if m.cfg.PeerTLSCA != "" {
+		cfg.HTTP = &http.Client{Transport: transport}
+	}
 	if m.formerSecret != "" {
 		cfg.HTTP = &http.Client{Transport: rotatingTransport{transport, m.formerSecret, &m.useFormerSecret}}
 	}
@@ -190,6 +196,9 @@ type rotatingTransport struct {
 }
 
 func (t rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Header.Get("Authorization") == "" { // The client is checking whether the endpoint may receive a login.
+		return t.next.RoundTrip(r)
+	}
 	source := cmp.Or[io.ReadCloser](r.Body, http.NoBody)
 	defer source.Close()
 	body, err := io.ReadAll(source)
