@@ -138,7 +138,8 @@ func TestJobsWithTheSameNumberAreAllKept(t *testing.T) {
 
 		p.Go(s.URL + "/ui/#/tree/jobs")
 		p.AwaitZnode()
-		useAction(p, "Import")
+		toTree(p)
+		p.Click("button", "Import")
 		chooseFile(p, "dialog", "jobs.ndjson", `{"path":"/jobs/item-0000000000","data":"imported"}`)
 		d := p.Within("dialog", "Import")
 		d.Choose("Jobs", "Add them at the end of their queues")

@@ -51,13 +51,12 @@ function stopCountdowns(within) {
 }
 
 /** Creates a list that shows the first page of a session's znodes or watches.
- * @param {string} one @param {string} more */
-function pathSection(one, more) {
+ * @param {string} one @param {string} more @param {string} [qualifier] follows the count */
+function pathSection(one, more, qualifier = "") {
   const title = h("h4")
   const ul = h("ul", { "aria-label": more })
   return { element: h("div", null, title, ul), show: (/** @type {{path: string, mode?: string}[]} */ list) => {
-    // The server omits the paths that the user may not read, and does not count them.
-    fill(title, plural(list.length, one, more), " that you may see", list.length > PAGE && `, the first ${PAGE}`)
+    fill(title, plural(list.length, one, more), qualifier, list.length > PAGE && `, the first ${PAGE}`)
     reconcile(ul, list.slice(0, PAGE), (w) => `${w.mode} ${w.path}`, (w) => h("li", null, znodeLink(w.path), " ", w.mode))
   } }
 }
@@ -101,8 +100,9 @@ function detail(app, owner, ended, close) {
   const facts = h("p"), connection = h("p")
   const held = pathSection("held lock", "held locks")
   const awaited = pathSection("awaited lock", "awaited locks")
-  const ephemerals = pathSection("ephemeral znode", "ephemeral znodes")
-  const watches = pathSection("watch", "watches")
+  // The server omits the paths that the user may not read, and does not count them.
+  const ephemerals = pathSection("ephemeral znode", "ephemeral znodes", " that you may see")
+  const watches = pathSection("watch", "watches", " that you may see")
   let last = /** @type {SessionDetail | null} */ (null)
   const onclick = () => last && !app.readOnly() && killDialog(app, owner, last, now)
   const button = h("button", { type: "button", class: "danger small", hidden: true, onclick }, "Kill…")
