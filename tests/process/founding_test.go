@@ -231,3 +231,22 @@ func TestAWipedMemberAwaitsDataBesideItsBackups(t *testing.T) {
 	}
 	wantExit(t, 0, "initialized", "cluster", "init", "--endpoints", m.URL)
 }
+
+// The members have data directories by the time that they first meet, but have never formed a cluster.
+func TestBackupsStillCountAfterARestartBeforeTheFounding(t *testing.T) {
+	t.Parallel()
+	lost, backups := bin.NewMember(t, "lost").Start().Ready(), t.TempDir()
+	wantExit(t, 0, "", "set", "/config", "kept", "--endpoints", lost.URL)
+	wantExit(t, 0, "", "snapshot", "save", filepath.Join(backups, "a.snapshot"), "--endpoints", lost.URL)
+	c := bin.NewCluster(t, 2, harness.Env{"HOLT_BACKUP_DIR": backups, "HOLT_BACKUP_EVERY": "1h"}).SkipInit()
+	for _, m := range c.Members {
+		delete(m.Env, "HOLT_PEER_SECRET")
+		m.Start().Listening().Kill()
+	}
+	for _, m := range c.Members {
+		m.Start()
+	}
+	if status := c.Members[0].Ready().Status("/v1/znodes/config"); status != http.StatusServiceUnavailable {
+		t.Errorf("beside a backup, a read from the new cluster got %d, want 503", status)
+	}
+}
