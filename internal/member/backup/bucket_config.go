@@ -50,7 +50,7 @@ type serverConfig struct {
 // readServerConfig reads the variables and files of the AWS command line.
 func readServerConfig() (serverConfig, error) {
 	profile, err := readProfile()
-	if err != nil {
+	if profile == nil { // A faulty credentials file matters only once the keys are taken from it.
 		return serverConfig{}, err
 	}
 	text := cmp.Or(variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL"), profile["endpoint_url"], defaultEndpoint)
@@ -142,13 +142,9 @@ func namedSection(file *ini.File, kind, name string) (section *ini.Section) {
 }
 
 // readProfile returns the settings of the selected profile. Those in the credentials file override the configuration
-// file's.
+// file's. If only the credentials file is faulty, it returns the other settings together with the error.
 func readProfile() (map[string]string, error) {
 	file, err := readAWSFile("AWS_CONFIG_FILE", "config")
-	if err != nil {
-		return nil, err
-	}
-	overrides, err := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
 	if err != nil {
 		return nil, err
 	}
@@ -158,14 +154,17 @@ func readProfile() (map[string]string, error) {
 		section = file.Section(profile)
 	}
 	settings := settingsOf(section)
-	maps.Copy(settings, settingsOf(overrides.Section(profile)))
+	overrides, credentialsErr := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
+	if credentialsErr == nil {
+		maps.Copy(settings, settingsOf(overrides.Section(profile)))
+	}
 	// An endpoint for S3 alone takes precedence. Ignoring it would send the backups to Amazon instead.
 	for _, line := range namedSection(file, "services", settings["services"]).Key("s3").NestedValues() {
 		if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "endpoint_url" {
 			settings["endpoint_url"] = strings.TrimSpace(value)
 		}
 	}
-	return settings, nil
+	return settings, credentialsErr
 }
 
 // readCABundle returns the CAs in a PEM file. Unlike package certs, it skips a certificate that it cannot parse, because the

@@ -54,7 +54,8 @@ func (s *credentialSources) find(c *credentials.CredContext) (credentials.Value,
 	case v.AccessKeyID != "":
 		return v, nil
 	}
-	const missing = "found no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check AWS_PROFILE and ~/.aws/credentials"
+	const missing = "found no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check AWS_PROFILE, " +
+		"AWS_DEFAULT_PROFILE and ~/.aws/credentials"
 	if !s.mayHaveRole() {
 		return credentials.Value{}, errors.New(missing)
 	}

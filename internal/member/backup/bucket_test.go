@@ -222,6 +222,22 @@ func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 	}
 }
 
+func TestAFaultyCredentialsFileDoesNotMatterIfVariablesGiveTheKeys(t *testing.T) {
+	openTestBucket(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	file := filepath.Join(t.TempDir(), "credentials")
+	if err := os.WriteFile(file, []byte("[other]\nfoo\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file)
+	store, err := OpenStore("s3://bucket")
+	if err == nil {
+		err = store.Delete(t.Context(), "name")
+	}
+	if err != nil {
+		t.Errorf("opening the bucket and deleting a file = %v, want nil", err)
+	}
+}
+
 // useDefaultProfile hides the user's choice of a profile, and the user's credentials file.
 func useDefaultProfile(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "")
