@@ -57,8 +57,12 @@ func (m *Message) Cached(form int) []byte {
 	return nil
 }
 
-// maxEventSearch is the number of transactions, or of events in them, after which PreviousEvent gives up.
-const maxEventSearch = 512
+const (
+	// maxEventSearch is the number of transactions, or of events in them, after which PreviousEvent gives up.
+	maxEventSearch = 512
+	// minEventSearch is the number of transactions that PreviousEvent searches, however many events they have.
+	minEventSearch = 32
+)
 
 type eventsByPath map[znode.Path]znode.Event
 
@@ -84,8 +88,13 @@ func (m *Message) searchPrevious(buffer *znode.EventBuffer) eventsByPath {
 	found := eventsByPath{}
 	floor := max(buffer.Floor(), m.Zxid-min(m.Zxid, maxEventSearch))
 	upTo, examined := m.Zxid-1, 0
-	for step := znode.Zxid(1); upTo > floor && len(missing) > 0 && examined < maxEventSearch; step *= 2 {
+	for step := znode.Zxid(1); upTo > floor && len(missing) > 0; step *= 2 {
 		after := upTo - min(upTo-floor, step)
+		if examined >= maxEventSearch {
+			if after = max(after, m.Zxid-1-min(m.Zxid-1, minEventSearch)); after >= upTo {
+				break
+			}
+		}
 		records, _ := buffer.After(after)
 		for r := range records {
 			if r.Zxid > upTo {

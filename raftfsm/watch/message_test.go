@@ -2,6 +2,7 @@ package watch
 
 import (
 	"bytes"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -60,6 +61,20 @@ func TestPreviousEventSearchesOnlyRecentEvents(t *testing.T) {
 		if wantType, wantFound := want[e.Path.String()]; found != wantFound || got.Type != wantType {
 			t.Errorf("PreviousEvent(%s) = %v, %t, want %v, %t", e.Path, got.Type, found, wantType, wantFound)
 		}
+	}
+}
+
+func TestPreviousEventLooksPastALargeTransaction(t *testing.T) {
+	r := newRig(t)
+	r.do(create("/a"))
+	var large []znode.Op
+	for i := range maxEventSearch + 1 {
+		large = append(large, create(fmt.Sprint("/n", i)))
+	}
+	r.do(large...)
+	m := &Message{Zxid: r.do(remove("/a")), Events: []znode.Event{{Path: paths("/a")[0]}}}
+	if got, found := m.PreviousEvent(m.Events[0].Path, &r.State().Events); !found || got.Type != znode.NodeCreated {
+		t.Errorf("PreviousEvent(/a) = %v, %t, want its creation", got.Type, found)
 	}
 }
 
