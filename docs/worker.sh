@@ -39,12 +39,14 @@ is_open='.acl == [{scheme: "world", id: "anyone", perms: "cdrwa"}]'
 # An earlier result of the same name is then deleted, because a put would keep its ACL.
 record_result() {
 	finish="$(holt_op check "$presence"), $(holt_op delete "$inbox/$1")"
-	if [ -z "$acl" ] || printf '%s\n' "$acl" | jq -e "$is_open" >/dev/null; then
-		txn "$finish, $(holt_op put "$root/status/$1" "$2")" || holt_fail "the result of $1 is not confirmed"
-		return
-	fi
 	create_result=$(holt_op create "$root/status/$1" "$2")
-	create_result=$(printf '%s\n' "$create_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
+	if [ -z "$acl" ] || printf '%s\n' "$acl" | jq -e "$is_open" >/dev/null; then
+		holt_allow no_auth txn "$finish, $(holt_op put "$root/status/$1" "$2")" ||
+			holt_fail "the result of $1 is not confirmed"
+		[ "$error" = no_auth ] || return 0 # An earlier result may be protected.
+	else
+		create_result=$(printf '%s\n' "$create_result" "$acl" | jq -c '.acl = (input | '"$copy_acl"')')
+	fi
 	delete_earlier=''
 	until holt_allow node_exists txn "$finish, $delete_earlier $create_result" && [ -z "$error" ]; do
 		if [ "$error" = node_exists ] && [ -z "$delete_earlier" ]; then

@@ -111,12 +111,14 @@ func finish(ctx context.Context, session *client.Client, task, result string, da
 	output := run(path.Base(task), data)
 	if acl == "world:anyone:cdrwa" { // The put keeps the ACL of an earlier result.
 		_, err = session.Txn(ctx, []wire.Op{client.DeleteOp(task, client.Any()), client.PutOp(result, output, client.Making{Parents: true})})
-		return err
+		if !errors.Is(err, client.NoAuth) { // An earlier result may be protected.
+			return err
+		}
 	}
 	return record(ctx, session, task, client.CreateOp(result, output, client.Making{Parents: true, ACL: acl}))
 }
 
-// record deletes a protected task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep.
+// record deletes a task and creates its result atomically. It deletes an earlier result, whose ACL a put would keep.
 func record(ctx context.Context, session *client.Client, task string, createResult wire.Op) error {
 	deleteTask := client.DeleteOp(task, client.Any())
 	replace := false

@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 
-import { Client, HoltError, type Lock, NodeExists, NoNode, OutcomeUnknown, type Session, type Transaction, Unavailable } from "holt-client/node";
+import { Client, HoltError, type Lock, NoAuth, NodeExists, NoNode, OutcomeUnknown, type Session, type Transaction, Unavailable } from "holt-client/node";
 
 /** The time between two searches for unreadable tasks, in milliseconds. */
 const CHECK_INTERVAL = 10_000;
@@ -47,8 +47,12 @@ async function runTasks(session: Session, inbox: string): Promise<void> {
 /** Deletes a task and writes its result atomically. A put keeps an earlier ACL, so a protected result is created. */
 async function record(session: Session, task: string, status: string, result: string, acl: string[]): Promise<void> {
   if (acl.join() === "world:anyone:cdrwa") {
-    await session.transaction().delete(task).put(status, result, { parents: true }).commit();
-    return;
+    try {
+      await session.transaction().delete(task).put(status, result, { parents: true }).commit();
+      return;
+    } catch (error) {
+      if (!(error instanceof NoAuth)) throw error; // An earlier result may be protected.
+    }
   }
   let replace = false;
   while (true) {

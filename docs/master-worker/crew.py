@@ -49,8 +49,9 @@ def worker(client: holt.Client, root: str) -> None:
 def record(session: holt.Session, task: str, status: str, result: bytes, acl: list[str]) -> None:
     """Deletes a task and writes its result atomically. A put keeps an earlier ACL, so a protected result is created."""
     if acl == ["world:anyone:cdrwa"]:
-        session.transaction().delete(task).put(status, result, parents=True).commit()
-        return
+        with contextlib.suppress(holt.NoAuth):  # An earlier result may be protected.
+            session.transaction().delete(task).put(status, result, parents=True).commit()
+            return
     replace = False
     while True:
         finish = session.transaction().delete(task)

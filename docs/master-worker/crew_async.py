@@ -52,8 +52,9 @@ async def worker(client: holt.AsyncClient, root: str) -> None:
 async def record(session: holt.AsyncSession, task: str, status: str, result: bytes, acl: list[str]) -> None:
     """Deletes a task and writes its result atomically. A put keeps an earlier ACL, so a protected result is created."""
     if acl == ["world:anyone:cdrwa"]:
-        await session.transaction().delete(task).put(status, result, parents=True).commit()
-        return
+        with contextlib.suppress(holt.NoAuth):  # An earlier result may be protected.
+            await session.transaction().delete(task).put(status, result, parents=True).commit()
+            return
     replace = False
     while True:
         finish = session.transaction().delete(task)

@@ -344,7 +344,7 @@ func TestTheGuidesProgramsProtectAResultAndReportAnUnreadableTask(t *testing.T) 
 	})
 }
 
-// The test plays the master. A result replaces an earlier one, and is protected if its task or that result was.
+// The test plays the master. A result replaces an earlier one, and is protected if its task was, or a result that the worker may write.
 func TestTheGuidesWorkersRunATaskWithAReusedNameOnce(t *testing.T) {
 	t.Parallel()
 	forEachLanguage(t, func(t *testing.T, language string) {
@@ -357,11 +357,13 @@ func TestTheGuidesWorkersRunATaskWithAReusedNameOnce(t *testing.T) {
 			client.CreateOp(inbox+"/reused", []byte("new"), client.Making{ACL: "ip:127.0.0.0/8:r"}),
 			client.CreateOp("/crew/status/private", nil, client.Making{ACL: "ip:127.0.0.0/8:rw"}),
 			client.CreateOp(inbox+"/private", []byte("open"), client.Making{}),
+			client.CreateOp("/crew/status/read-only", nil, client.Making{ACL: "ip:127.0.0.0/8:r"}),
+			client.CreateOp(inbox+"/read-only", []byte("again"), client.Making{}),
 		})
 		check(t, err)
 		_, err = w.c.Create(t.Context(), inbox+"/ultimate", nil, client.Persistent)
 		check(t, err)
-		w.submitted = 3
+		w.submitted = 4
 		w.awaitChildren("/crew/status", w.submitted)
 		for name, want := range map[string]string{"reused": "NEW", "private": "OPEN"} {
 			result, err := w.c.Get(t.Context(), "/crew/status/"+name, client.Local)

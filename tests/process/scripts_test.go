@@ -920,7 +920,7 @@ func TestAWorkerSurvivesATaskThatItMayNotRead(t *testing.T) {
 	r.wantData("/crew/status/a-read-only", "0")
 }
 
-// The test plays the master. A result replaces an earlier one, and is protected if its task or that result was.
+// The test plays the master. A result replaces an earlier one, and is protected if its task was, or a result that the worker may write.
 func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -931,8 +931,10 @@ func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 	inbox := "/crew/assign/" + r.awaitChildren("/crew/assign", 1)[0].Name
 	r.send(http.MethodPut, "/znodes"+inbox+"/reused?acl=ip:127.0.0.0/8:r", "first")
 	r.put(inbox+"/ultimate", "second")
-	r.awaitChildren("/crew/status", 2)
+	r.send(http.MethodPut, "/znodes/crew/status/write-protected?acl=ip:127.0.0.0/8:r", "1")
+	r.put(inbox+"/write-protected", "third")
 	r.awaitChildren(inbox, 0)
+	r.wantData("/crew/status/write-protected", "0")
 	r.wantData("/crew/status/reused", "0")
 	r.wantData("/crew/status/ultimate", "0")
 	for _, name := range []string{"reused", "ultimate"} {
@@ -940,7 +942,7 @@ func TestAWorkerRunsATaskWithAReusedNameOnce(t *testing.T) {
 			t.Errorf("the result of %s has the ACL %s, want it to be protected", name, got)
 		}
 	}
-	if got := worker.stop("TERM").output(); got != "first\nsecond\n" {
+	if got := worker.stop("TERM").output(); got != "first\nsecond\nthird\n" {
 		t.Errorf("the worker printed %q, want each task once", got)
 	}
 }
