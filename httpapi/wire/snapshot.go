@@ -12,11 +12,13 @@ type Restored struct {
 	Policies *RestoredPolicies `json:"policies,omitempty"`
 	// StandIns is nil unless ephemerals of the ended sessions have stayed.
 	StandIns *StandIns `json:"stand_ins,omitempty"`
-	// Released is nil unless ephemerals that should have stayed have no place in the restored tree.
+	// Claims is the number of items that stay claimed until a TTL ends.
+	Claims int `json:"claims,omitempty"`
+	// Released is nil unless locks or claims that should have stayed have no place in the restored tree.
 	Released *ReleasedLocks `json:"released,omitempty"`
 }
 
-// ReleasedLocks lists the held locks and ZooKeeper ephemerals that a restore has deleted at once.
+// ReleasedLocks lists the held locks, claims and ZooKeeper ephemerals that a restore has deleted at once.
 type ReleasedLocks struct {
 	Paths []string `json:"paths"`          // at most 1,000
 	More  int      `json:"more,omitempty"` // the number of further paths

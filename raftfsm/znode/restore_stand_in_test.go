@@ -129,27 +129,28 @@ func TestASecondRestoreKeepsTheSameStandIn(t *testing.T) {
 // backup, or show data to further readers.
 func TestAStandInOmitsEphemeralsThatWouldChangeTheBackup(t *testing.T) {
 	r := standInRig(t)
-	r.do(createWith("/taken", "saved"))
+	r.do(createWith("/taken", "saved"), create("/secret"), create("/secret/item-a"), create("/secret/item-b"))
 	backup, zoo := r.State(), r.owner("zoo")
-	r.do(remove("/taken"), createWith("/config", "new"), createSequential("/item-"), create("/blank"), create("/secret"))
+	r.do(remove("/taken"), createWith("/config", "new"), createSequential("/item-"), create("/blank"))
 	numbered := r.do(createSequential("/item-")).Ops[0].Where().String()
 	for _, p := range []string{"/taken", "/config/e", numbered + "/e", "/blank/e", "/secret/e"} {
 		r.doInSession("zoo", createEphemeral(p))
 	}
+	r.doInSession("ann", createEphemeral("/secret/item-a/taken"), createWithTTL("/secret/item-b/taken", 5000))
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	closed, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.User, Name: "ann"}, Perms: acl.Read}})
 	mustApply(t, r.Machine, &Txn{Who: superuser, Ops: []Op{SetPolicyOp(path("/secret"), closed)}})
-	r.doInSession("ann", createEphemeral("/config/registration"))
+	r.doInSession("ann", createEphemeral("/config/registration"), createEphemeral(numbered+"/taken"))
 	held := r.lock("ann", "/config", "")
 	r.lock("bob", "/config", "")
 	before := r.State()
 	r.RestoreWithAccess(backup)
 	r.wantStandIn(zoo, "/blank/e")
-	want := []string{"/config/e", held, numbered + "/e", "/secret/e", "/taken"}
+	want := []string{"/config/e", held, numbered + "/e", "/secret/e", "/secret/item-a/taken", "/secret/item-b/taken", "/taken"}
 	if got := r.State().ReleasedSince(before); !slices.Equal(got, want) {
 		t.Errorf("ReleasedSince() = %q, want %q", got, want)
 	}
-	if got := fmt.Sprint(pathsIn(r.tree.All())); got != "[/ /blank /taken /blank/e]" {
+	if got := fmt.Sprint(pathsIn(r.tree.All())); got != "[/ /blank /secret /taken /blank/e /secret/item-a /secret/item-b]" {
 		t.Errorf("the tree has %s, want the backup's znodes, /blank and /blank/e", got)
 	}
 	r.wantRoundTrip()
@@ -210,9 +211,10 @@ func TestARestoreKeepsRunningClaimsUntilTheyExpire(t *testing.T) {
 
 func TestARestoreKeepsTheGuardOfARunningJob(t *testing.T) {
 	r := standInRig(t)
-	r.do(create("/job"), createWith("/status", "web"))
+	r.do(create("/job"), createWith("/status", `{"host":"db1","port":5432}`))
 	backup, ann := r.State(), r.owner("ann")
-	r.doInSession("ann", set("/job", `{"host":"a"}`), createEphemeral("/job/running"), createEphemeral("/status/running"))
+	const record = `{"host":"a","start":"1970-01-01T00:00:01Z","exit_status":null,"call":2}`
+	r.doInSession("ann", set("/job", record), createEphemeral("/job/running"), createEphemeral("/status/running"))
 	for range 2 {
 		r.Restore(backup)
 		r.wantStandIn(ann, "/job/running")
