@@ -143,7 +143,9 @@ func (c *specValidator) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Body = io.NopCloser(bytes.NewReader(sent))
 	}
 	shown := r.Clone(r.Context()) // the checks may change it
-	shown.Body = io.NopCloser(bytes.NewReader(sent))
+	// The API accepts a byte order mark before JSON, but the validator's parser does not.
+	shown.Body = io.NopCloser(bytes.NewReader(bytes.TrimPrefix(sent, []byte("\uFEFF"))))
+	shown.GetBody = nil
 	res, err := c.next.RoundTrip(r)
 	if err != nil {
 		return res, err
