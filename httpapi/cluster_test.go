@@ -35,12 +35,12 @@ func TestVerboseClusterStatusReportsEachMember(t *testing.T) {
 	})
 	c := read[wire.ClusterReport](s.do("GET /v1/cluster?verbose").is(200).has("Holt-Zxid", "2"))
 	own := wire.MemberReport{
-		Member:    wire.Member{ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true, Leader: true},
+		ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true, Leader: true,
 		Reachable: true, Ready: true, Zxid: 2, AppliedIndex: 7, SnapshotZxid: 1, SnapshotTime: 1_795_301_423_000, Znodes: 2, DataBytes: 4,
 		DiskFreeBytes: 1 << 30, Sessions: 2, Streams: 3, Version: "test", UptimeMs: 4,
 	}
-	silent := wire.MemberReport{Member: wire.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}}
-	behind := wire.MemberReport{Member: wire.Member{ID: "n3", RaftAddr: "n3:7071"}, Reachable: true, Zxid: 1, Lag: 1, DiskFull: true}
+	silent := wire.MemberReport{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}
+	behind := wire.MemberReport{ID: "n3", RaftAddr: "n3:7071", Reachable: true, Zxid: 1, Lag: 1, DiskFull: true}
 	if c.Name != "n1" || c.Leader != "n1" || c.Zxid != 2 || len(c.Members) != 3 {
 		t.Fatalf("the cluster is %+v, want name and leader n1, zxid 2 and 3 members", c)
 	}

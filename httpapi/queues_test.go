@@ -485,7 +485,7 @@ func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 		w.do("create /jobs")
 		earlier := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
 		time.Sleep(time.Minute)
-		readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read | acl.Admin}})
+		readOnly, err := acl.NewList([]acl.Entry{{Scheme: acl.World, Name: acl.Anyone, Perms: acl.Read | acl.Admin}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -530,7 +530,7 @@ func TestAnItemThatBecomesReadableEndsAWait(t *testing.T) {
 		woken := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
 		time.Sleep(time.Minute)
 		before := woken.Load()
-		readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
+		readOnly, err := acl.NewList([]acl.Entry{{Scheme: acl.World, Name: acl.Anyone, Perms: acl.Read}})
 		if err != nil {
 			t.Fatal(err)
 		}

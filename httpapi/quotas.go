@@ -61,7 +61,7 @@ func (a *API) putQuota(req *request) error {
 	if err := req.decode(&body, MaxQuotaBodyBytes, `{"count":1000,"bytes":1048576,"hard":true}`); err != nil {
 		return err
 	}
-	q := znode.Quota{Path: path, QuotaLimits: znode.QuotaLimits{Hard: body.Hard}}
+	q := znode.Quota{Path: path, Hard: body.Hard}
 	if q.Count, err = parseQuotaLimit("count", body.Count); err != nil {
 		return err
 	}
@@ -125,8 +125,7 @@ func parseQuotaLimit(name string, limit *int64) (int64, error) {
 }
 
 func quotaJSON(q znode.Quota) wire.Quota {
-	out := wire.Quota{Path: q.Path.String(), UsedCount: q.Used.Count, UsedBytes: q.Used.Bytes, Exceeded: q.Exceeded()}
-	out.Hard = q.Hard
+	out := wire.Quota{Path: q.Path.String(), UsedCount: q.Used.Count, UsedBytes: q.Used.Bytes, Exceeded: q.Exceeded(), Hard: q.Hard}
 	if q.Count != znode.Unlimited {
 		out.Count = &q.Count
 	}

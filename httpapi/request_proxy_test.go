@@ -164,7 +164,7 @@ func TestTheAccessLogNamesTheClientBehindAProxy(t *testing.T) {
 		log := &testutil.Buffer{}
 		s := start(t, func(c *apitest.Config) {
 			c.AccessLog, c.Logger = true, slog.New(slog.NewTextHandler(log, nil))
-			for _, p := range strings.Fields(tt.trusted) {
+			for p := range strings.FieldsSeq(tt.trusted) {
 				c.TrustedProxies = append(c.TrustedProxies, netip.MustParsePrefix(p))
 			}
 		})

@@ -71,7 +71,7 @@ func dialServerWithTeams(b *testing.B, teams int) (conn *bufio.ReadWriter, heade
 	for i := range teams {
 		name := fmt.Sprint("t", i)
 		token, hash := login.NewToken()
-		l, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.All}})
+		l, _ := acl.NewList([]acl.Entry{{Scheme: acl.Group, Name: name, Perms: acl.All}})
 		apply(znode.SetPolicyOp(znode.MustPath("/teams/"+name), l))
 		apply((&znode.AccountChange{Action: znode.SetUser, User: name, SetGroups: true, Groups: []string{name}}).Op())
 		apply((&znode.AccountChange{Action: znode.CreateToken, User: name, Token: znode.Token{Hash: hash}}).Op())

@@ -312,7 +312,7 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	}
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	grant := func(kind znode.Kind, scheme acl.Scheme, id string) {
-		l, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: scheme, Name: id}, Perms: acl.All}})
+		l, _ := acl.NewList([]acl.Entry{{Scheme: scheme, Name: id, Perms: acl.All}})
 		if res, err := s.Propose(t.Context(), &znode.Txn{Who: super, Ops: []znode.Op{{Kind: kind, Path: znode.MustPath("/own"), ACL: l}}}); err != nil || res.Code != znode.OK {
 			t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}

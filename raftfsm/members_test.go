@@ -137,7 +137,7 @@ func TestCheckLimitsRefusesExcessMembersAndDuplicateAddresses(t *testing.T) {
 		t.Errorf("adding an address that is taken: %v, want an error that names its owner", err)
 	}
 	spec.RaftAddr = "new:7"
-	e.all = append(e.all, server{Name: "one more", address: address{Addr: "more:7", Observer: true}})
+	e.all = append(e.all, server{Name: "one more", Addr: "more:7", Observer: true})
 	if err := e.checkLimits(spec); err == nil || !strings.Contains(err.Error(), "at most 63") {
 		t.Errorf("adding a 64th member: %v, want an error about the limit of 63", err)
 	}

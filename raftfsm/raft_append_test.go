@@ -13,8 +13,8 @@ import (
 
 func sampleAppend() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("m1"), Addr: []byte("m1:7")},
-		Term:      7, PrevLogEntry: 300, PrevLogTerm: 6, LeaderCommitIndex: 299,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("m1"), Addr: []byte("m1:7"),
+		Term: 7, PrevLogEntry: 300, PrevLogTerm: 6, LeaderCommitIndex: 299,
 		Entries: []*raft.Log{
 			{Index: 301, Term: 6, Type: raft.LogCommand, Data: []byte("data"), Extensions: []byte("x"), AppendedAt: time.Unix(1700000000, 5)},
 			{Index: 302, Term: 7, Type: raft.LogNoop, AppendedAt: time.Unix(1700000001, 0)},

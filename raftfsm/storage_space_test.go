@@ -50,7 +50,7 @@ func TestTheHistoryIsNotCutForOtherFiles(t *testing.T) {
 			noError(t, os.WriteFile(filepath.Join(dir, guard.SnapshotDir, "state.bin"), random(int(snapshotBytes)), 0o600))
 			noError(t, os.WriteFile(filepath.Join(dir, "nightly.snapshot"), random(tt.inside), 0o600))
 			cfg := &Config{Storage: &Storage{Dir: dir}, DiskReserve: reserve, SnapshotBytes: mib / 16}
-			d := &disk{environment: environment{cfg: cfg, progress: new(progress)}}
+			d := &disk{cfg: cfg, progress: new(progress)}
 			if tt.scheduled {
 				cfg.BackupBytes = func() int64 { return int64(tt.inside) }
 			}

@@ -149,8 +149,8 @@ func TestEveryReferencedFileExistsAndEveryFileIsReferenced(t *testing.T) {
 					t.Errorf("%s imports %q, which is not relative", name, target)
 				}
 				to := path.Join(path.Dir(name), target)
-				if strings.HasPrefix(target, "/ui/") {
-					to = strings.TrimPrefix(target, "/ui/")
+				if after, ok := strings.CutPrefix(target, "/ui/"); ok {
+					to = after
 				}
 				if _, ok := files[to]; !ok && to != "config.json" && to != "." {
 					t.Errorf("%s refers to %s, which does not exist", name, target)

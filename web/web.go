@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -114,9 +115,7 @@ func (p *Pages) Serve(w http.ResponseWriter, r *http.Request, name string) bool 
 		return false
 	}
 	h := w.Header()
-	for name, values := range headers {
-		h[name] = values
-	}
+	maps.Copy(h, headers)
 	h.Add("Vary", "Accept-Encoding")
 	// Browsers cache the policy together with the file, so the ETag must change when the members do.
 	policy, policyHash := p.policy()

@@ -123,7 +123,7 @@ func TestACLGetEscapesControlCharacters(t *testing.T) {
 	node, _ := accountServer(t)
 	op := znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent)
 	op.ACL, _ = acl.NewList([]acl.Entry{
-		{ID: acl.ID{Scheme: acl.X509, Name: "CN=é\x1b[2J\u009b\nworld"}, Perms: acl.All}, {ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read},
+		{Scheme: acl.X509, Name: "CN=é\x1b[2J\u009b\nworld", Perms: acl.All}, {Scheme: acl.World, Name: acl.Anyone, Perms: acl.Read},
 	})
 	if _, err := node.Propose(context.Background(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
 		t.Fatal(err)

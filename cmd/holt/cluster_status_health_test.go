@@ -13,7 +13,7 @@ import (
 // holt status exits with 1 and names a member that is ready but reports a stalled disk. A rolling restart relies on
 // that status, because stopping another member would lose the quorum.
 func TestStatusFailsWhileAMemberMakesNoProgress(t *testing.T) {
-	sick := command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
+	sick := command.HealthReport{Level: command.Sick, Cause: command.CauseDiskStalled}
 	serve(t).Node.Fail(apitest.Faults{
 		Others: []httpapi.Member{{ID: "n2", Voter: true}, {ID: "n3", Voter: true}},
 		Reports: map[string]httpapi.Report{

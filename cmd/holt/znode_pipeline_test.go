@@ -43,7 +43,7 @@ func TestPipelineSubcommandReportsResultsAndErrors(t *testing.T) {
 			if exit != tt.exit || !strings.Contains(errText, tt.err) || (tt.err == "") != (errText == "") {
 				t.Errorf("exit status %d, stderr %q; want %d and %q", exit, errText, tt.exit, tt.err)
 			}
-			for _, part := range strings.Split(tt.out, "|") {
+			for part := range strings.SplitSeq(tt.out, "|") {
 				if !strings.Contains(out, part) {
 					t.Errorf("the output lacks %q: %s", part, out)
 				}

@@ -275,7 +275,7 @@ func (w *watchedAttempt) startCopy(ctx context.Context, t turn, abortOriginal co
 	if deadline, bounded := ctx.Deadline(); bounded && !q.isRead() {
 		ctx, release = context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	}
-	r := &requestCopy{detachedRequest: detachedRequest{endpoint: t.member.endpoint, done: make(chan struct{})}}
+	r := &requestCopy{endpoint: t.member.endpoint, done: make(chan struct{})}
 	ctx, r.abort = context.WithCancelCause(t.member.conn.attach(ctx))
 	overdue := time.AfterFunc(maxPatience, func() { w.silent.turn <- turn{} })
 	w.log.Debug("sending a copy of an unanswered request", "endpoint", w.endpoint, "to", t.member.endpoint)

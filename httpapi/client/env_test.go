@@ -38,7 +38,7 @@ func TestNewFromEnvFillsOnlyWhatTheProgramLeavesUnset(t *testing.T) {
 		{env: "HOLT_DISCOVER=maybe", err: "HOLT_DISCOVER"},
 	} {
 		t.Run(tt.env, func(t *testing.T) {
-			for _, variable := range strings.Fields(tt.env) {
+			for variable := range strings.FieldsSeq(tt.env) {
 				name, value, _ := strings.Cut(variable, "=")
 				t.Setenv(name, value)
 			}

@@ -72,7 +72,7 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 	if now.after != "" {
 		h.Set("Retry-After", now.after)
 	}
-	for _, n := range strings.Fields("Version Cversion Aversion Czxid Mzxid Pzxid Ctime Mtime Data-Length Num-Children") {
+	for n := range strings.FieldsSeq("Version Cversion Aversion Czxid Mzxid Pzxid Ctime Mtime Data-Length Num-Children") {
 		h.Set("Znode-"+n, "1")
 	}
 	if now.code != "" {

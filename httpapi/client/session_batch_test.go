@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -200,10 +201,8 @@ func TestSlowSessionDoesNotHoldUpItsBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
 		s.onRenewal = func(_ string, r *http.Request, ids []string) (*http.Response, error) {
-			for _, id := range ids {
-				if id == "id0" {
-					return neverRespond(r)
-				}
+			if slices.Contains(ids, "id0") {
+				return neverRespond(r)
 			}
 			return nil, nil
 		}

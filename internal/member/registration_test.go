@@ -42,7 +42,7 @@ func (k *fakeRegistrar) IsMember() bool {
 }
 
 func (k *fakeRegistrar) AddMember(_ context.Context, m command.MemberSpec) error {
-	k.setMembers(raftfsm.MemberStatus{Member: raftfsm.Member{Name: m.Name, RaftAddr: m.RaftAddr, URL: m.URL}, Voter: m.Voter})
+	k.setMembers(raftfsm.MemberStatus{Name: m.Name, RaftAddr: m.RaftAddr, URL: m.URL, Voter: m.Voter})
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (k *fakeRegistrar) setMembers(members ...raftfsm.MemberStatus) {
 }
 
 func n2At(addr string, voter bool) raftfsm.MemberStatus {
-	return raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n2", RaftAddr: addr, URL: "http://n2:7070"}, Voter: voter}
+	return raftfsm.MemberStatus{Name: "n2", RaftAddr: addr, URL: "http://n2:7070", Voter: voter}
 }
 
 // otherMember starts a server that receives the registration requests.
@@ -97,9 +97,9 @@ func TestAJoiningMemberRegistersUntilItIsListed(t *testing.T) {
 		case 2:
 			s.Node.Fail(apitest.Faults{})
 		case 3: // The member was added, but has so far applied only an older configuration.
-			node.setMembers(raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n1"}})
+			node.setMembers(raftfsm.MemberStatus{Name: "n1"})
 		case 4:
-			node.setMembers(raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n1"}}, n2At("n2:7071", false))
+			node.setMembers(raftfsm.MemberStatus{Name: "n1"}, n2At("n2:7071", false))
 		}
 	})
 	i := begin()
@@ -131,7 +131,7 @@ func TestAMovedMemberRegistersItsNewAddressAndKeepsItsRole(t *testing.T) {
 		s := otherMember(t)
 		observer := n2At("old:7071", voter)
 		observer.Observer = !voter
-		node := &fakeRegistrar{members: []raftfsm.MemberStatus{observer, {Member: raftfsm.Member{Name: "n1", URL: s.URL}}}}
+		node := &fakeRegistrar{members: []raftfsm.MemberStatus{observer, {Name: "n1", URL: s.URL}}}
 		s.Before(func(http.ResponseWriter, *http.Request) { node.setMembers(n2At("new:7071", voter)) })
 		i := &registration{node: node, self: raftfsm.Member{Name: "n2", RaftAddr: "new:7071"}, log: slog.New(slog.DiscardHandler), client: client.New}
 		i.run(t.Context())

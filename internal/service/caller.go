@@ -167,7 +167,7 @@ type roleGroups map[Role]acl.List
 
 // CheckGroup returns an error if no caller can be in a group of this name.
 func CheckGroup(name string) error {
-	_, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.Read}})
+	_, err := acl.NewList([]acl.Entry{{Scheme: acl.Group, Name: name, Perms: acl.Read}})
 	return err
 }
 
@@ -176,10 +176,10 @@ func newRoleGroups(s Settings) (roleGroups, error) {
 	for role, name := range [roles]string{MonitorRole: s.MonitorGroup, BackupRole: s.BackupGroup} {
 		var entries []acl.Entry
 		if name != "" {
-			entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.Read})
+			entries = append(entries, acl.Entry{Scheme: acl.Group, Name: name, Perms: acl.Read})
 		}
 		if Role(role) == MonitorRole && s.MonitorUser != "" {
-			entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.User, Name: s.MonitorUser}, Perms: acl.Read})
+			entries = append(entries, acl.Entry{Scheme: acl.User, Name: s.MonitorUser, Perms: acl.Read})
 		}
 		if entries == nil {
 			continue

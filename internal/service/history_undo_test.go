@@ -405,8 +405,8 @@ func randomUndoOps(rng *rand.Rand) (ops []znode.Op) {
 // permissiveACL returns an ACL that allows everything, and differs for each name.
 func permissiveACL(name string) acl.List {
 	l, _ := acl.NewList([]acl.Entry{
-		{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.All},
-		{ID: acl.ID{Scheme: acl.User, Name: name}, Perms: acl.Read},
+		{Scheme: acl.World, Name: acl.Anyone, Perms: acl.All},
+		{Scheme: acl.User, Name: name, Perms: acl.Read},
 	})
 	return l
 }

@@ -100,7 +100,7 @@ func newLaggingService(t *testing.T, lag time.Duration) (*Service, *Caller) {
 			t.Fatal(err)
 		}
 	}
-	member := &laggingMember{machineStateReader: machineStateReader{machine: znode.NewMachine()}}
+	member := &laggingMember{machine: znode.NewMachine()}
 	member.machine.SetRules(znode.NewestRules)
 	s, err := New(Config{
 		Proposer: member, Reader: member, Sessions: struct{ Sessions }{}, Hub: new(watch.Hub), Logger: slog.New(slog.DiscardHandler),

@@ -353,7 +353,7 @@ func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
 	wrongType.Type = raft.LogNoop
 	for _, e := range []*raft.Log{wrongType, {Index: 1, Term: 1, Data: []byte("a damaged value")}} {
 		responses := make(chan raft.RPCResponse, 1)
-		req := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("b")}, Entries: []*raft.Log{e}}
+		req := &raft.AppendEntriesRequest{ID: []byte("b"), Entries: []*raft.Log{e}}
 		go func() { _ = trans.Submit(raft.RPC{Command: req, RespChan: responses}) }()
 		select {
 		case <-trans.Consumer():

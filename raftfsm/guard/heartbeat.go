@@ -31,7 +31,7 @@ func (t *Transport) heartbeat(rpc raft.RPC) {
 			return
 		case <-busy.C:
 			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.canAcknowledge(req) {
-				rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: req.Term, Success: true}, nil)
+				rpc.Respond(&raft.AppendEntriesResponse{ProtocolVersion: raft.ProtocolVersionMax, Term: req.Term, Success: true}, nil)
 				return
 			}
 		case <-t.closing:

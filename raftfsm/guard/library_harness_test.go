@@ -139,7 +139,7 @@ func (v *bareVoter) appendEntries(req raft.AppendEntriesRequest) (resp raft.Appe
 // timeoutNow sends the request that Transport.ElectNow injects.
 func (v *bareVoter) timeoutNow() {
 	v.t.Helper()
-	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	req := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 	noError(v.t, v.b.TimeoutNow("a", "a", req, &raft.TimeoutNowResponse{}))
 }
 

@@ -13,8 +13,8 @@ func grantsVote(t *testing.T, m *member, name, addr string) bool {
 	_, candidate := raft.NewInmemTransport(raft.ServerAddress(addr))
 	candidate.Connect("a", m.inmem)
 	req := &raft.RequestVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(name), Addr: []byte(addr)},
-		Term:      6,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(name), Addr: []byte(addr),
+		Term: 6,
 	}
 	var resp raft.RequestVoteResponse
 	noError(t, candidate.RequestVote("a", "a", req, &resp))

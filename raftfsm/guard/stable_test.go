@@ -62,8 +62,8 @@ func staleVote(t *testing.T, guarded bool, writes int) (granted bool) {
 		b.Connect("a", m.inmem)
 		var resp raft.RequestVoteResponse
 		req := &raft.RequestVoteRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")},
-			Term:      6,
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b"),
+			Term: 6,
 		}
 		noError(t, b.RequestVote("a", "a", req, &resp))
 		granted = resp.Granted

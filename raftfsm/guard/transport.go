@@ -294,7 +294,7 @@ func (t *Transport) Inject(cmd any) error {
 // the other voters still recognize a leader. Call it only on a voting follower, and only when the leader's process is
 // known to have exited, because the election would force a live leader to step down.
 func (t *Transport) ElectNow() error {
-	return t.Inject(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
+	return t.Inject(&raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax})
 }
 
 // AppendEntries sends entries or a heartbeat. It returns ErrStalled if the local disk is stalled. It may shorten

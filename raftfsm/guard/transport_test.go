@@ -40,7 +40,7 @@ func heartbeatGoesTo(t *testing.T, wrap func(*raft.NetworkTransport) raft.Transp
 		}
 	}()
 	var resp raft.AppendEntriesResponse
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{Addr: []byte("a")}, Term: 9, Leader: []byte("a")}
+	heartbeat := &raft.AppendEntriesRequest{Addr: []byte("a"), Term: 9, Leader: []byte("a")}
 	noError(t, sender.AppendEntries("b", receiver.LocalAddr(), heartbeat, &resp))
 	close(stop)
 	<-done

@@ -154,7 +154,7 @@ func (q *Queue) OwnedBy(session uint64, holder string) (places []Place) {
 func (q *Queue) FirstOfEachKind(yield func(Place) bool) {
 	for first, ok := q.byKind.Min(); ok && yield(first.Place); {
 		// No name sorts after "\xff", because names are valid UTF-8.
-		endOfKind := &entry{Place: Place{Name: "\xff", Number: math.MaxUint64, Kind: first.Kind}}
+		endOfKind := &entry{Name: "\xff", Number: math.MaxUint64, Kind: first.Kind}
 		previous := first.Kind
 		ok = false
 		q.byKind.Ascend(endOfKind, func(e *entry) bool {

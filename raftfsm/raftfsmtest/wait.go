@@ -3,6 +3,7 @@ package raftfsmtest
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,10 +55,8 @@ func (c *Cluster) WaitLeader(not ...int) int {
 	leader := -1
 	c.Eventually("a leader", func() bool {
 		leader = c.Leader()
-		for _, i := range not {
-			if leader == i {
-				return false
-			}
+		if slices.Contains(not, leader) {
+			return false
 		}
 		return leader >= 0
 	})

@@ -246,7 +246,7 @@ func (l *btreeLeaf) load(n *Znode, packed bool) sibling {
 		if len(l.records) < cap(l.records)*3/4 {
 			l.records = slices.Clone(l.records)
 		}
-		right := &btreeLeaf{nodeHeader: nodeHeader{generation: l.generation}}
+		right := &btreeLeaf{generation: l.generation}
 		right.load(n, packed)
 		return right.asSibling()
 	}

@@ -15,9 +15,9 @@ func addressList(t testing.TB, n int) acl.List {
 	t.Helper()
 	var entries []acl.Entry
 	for i := range n - 1 {
-		entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.IP, Name: fmt.Sprintf("10.0.%d.%d", i/256, i%256)}, Perms: acl.All})
+		entries = append(entries, acl.Entry{Scheme: acl.IP, Name: fmt.Sprintf("10.0.%d.%d", i/256, i%256), Perms: acl.All})
 	}
-	l, err := acl.NewList(append(entries, acl.Entry{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read | acl.Create}))
+	l, err := acl.NewList(append(entries, acl.Entry{Scheme: acl.World, Name: acl.Anyone, Perms: acl.Read | acl.Create}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 	mib := createWith("/a", strings.Repeat("x", 1<<20))
 	subjects := func(n int) (entries []acl.Entry) {
 		for i := range n {
-			entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.X509, Name: fmt.Sprintf("CN=%01017d", i)}, Perms: acl.All})
+			entries = append(entries, acl.Entry{Scheme: acl.X509, Name: fmt.Sprintf("CN=%01017d", i), Perms: acl.All})
 		}
 		return entries
 	}

@@ -84,7 +84,7 @@ func (t *outcomeTable) find(key [16]byte) (one outcome, ok bool) {
 func (t *outcomeTable) store(client clientKey, one outcome) {
 	q := t.queues[client]
 	if q == nil {
-		q = &liveQueue{outcomeQueue: outcomeQueue{client: client}}
+		q = &liveQueue{client: client}
 		t.enter(q)
 	}
 	t.add(&q.outcomeQueue, -1)

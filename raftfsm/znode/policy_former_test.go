@@ -33,7 +33,7 @@ func (r policyRig) who(id acl.ID) acl.Who {
 func (r policyRig) grant(p, user string) {
 	op := RemovePolicyOp(path(p))
 	if user != "" {
-		l, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.User, Name: user}, Perms: acl.Read}})
+		l, err := acl.NewList([]acl.Entry{{Scheme: acl.User, Name: user, Perms: acl.Read}})
 		if err != nil {
 			r.Fatal(err)
 		}

@@ -84,7 +84,7 @@ func (q *quotaModel) op() Op {
 	case 4:
 		return LoadOp(p, data, Persistent, 0, true)
 	case 5:
-		l, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.All}, {ID: acl.ID{Scheme: acl.IP, Name: "10.0.0.1"}, Perms: acl.Read}})
+		l, err := acl.NewList([]acl.Entry{{Scheme: acl.World, Name: acl.Anyone, Perms: acl.All}, {Scheme: acl.IP, Name: "10.0.0.1", Perms: acl.Read}})
 		if err != nil {
 			q.Fatal(err)
 		}

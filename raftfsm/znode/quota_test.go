@@ -25,8 +25,8 @@ func (r *rig) quotaUsage(p string) Usage {
 // longACL returns an ACL that allows everything and whose encoding has about a kilobyte.
 func longACL(t testing.TB) acl.List {
 	l, err := acl.NewList([]acl.Entry{
-		{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.All},
-		{ID: acl.ID{Scheme: acl.X509, Name: "CN=" + strings.Repeat("n", 1000)}, Perms: acl.Read},
+		{Scheme: acl.World, Name: acl.Anyone, Perms: acl.All},
+		{Scheme: acl.X509, Name: "CN=" + strings.Repeat("n", 1000), Perms: acl.Read},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -255,7 +255,7 @@ func hasSharedTrail(tree *Tree) bool {
 
 func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 	rng := rand.New(rand.NewPCG(seed, 47))
-	r := &restartRun{T: t, txnGenerator: txnGenerator{rng: rng, machine: NewMachine()}, restarted: NewMachine(), now: 1_700_000_000_000, seen: seen}
+	r := &restartRun{T: t, rng: rng, machine: NewMachine(), restarted: NewMachine(), now: 1_700_000_000_000, seen: seen}
 	limits := retention{
 		eventBytes: pick(rng, 3000, 2*chunkBytes), eventRecords: pick(rng, 40, MaxEventBufferRecords, MaxEventBufferRecords),
 		outcomes: pick(rng, 3, 50), outcomeBytes: pick(rng, 1000, MaxOutcomeBytes), tombstones: pick(rng, 2, MaxTombstones),

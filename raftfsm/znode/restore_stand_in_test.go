@@ -138,7 +138,7 @@ func TestAStandInOmitsEphemeralsThatWouldChangeTheBackup(t *testing.T) {
 	}
 	r.doInSession("ann", createEphemeral("/secret/item-a/taken"), createWithTTL("/secret/item-b/taken", 5000))
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
-	closed, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.User, Name: "ann"}, Perms: acl.Read}})
+	closed, _ := acl.NewList([]acl.Entry{{Scheme: acl.User, Name: "ann", Perms: acl.Read}})
 	mustApply(t, r.Machine, &Txn{Who: superuser, Ops: []Op{SetPolicyOp(path("/secret"), closed)}})
 	r.doInSession("ann", createEphemeral("/config/registration"), createEphemeral(numbered+"/taken"))
 	held := r.lock("ann", "/config", "")

@@ -52,7 +52,7 @@ func (m *pastModel) all() []*Machine { return []*Machine{m.subject, m.reloaded, 
 
 func (m *pastModel) randomOp() Op {
 	p, data := path(pick(m.rng, modelPaths...)), strings.Repeat(pick(m.rng, "x", "y", "z"), pick(m.rng, 0, 1, 2, 300))
-	list, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.All}, {ID: acl.DigestOf(pick(m.rng, "ann", "bob"), ""), Perms: acl.Read}})
+	list, _ := acl.NewList([]acl.Entry{{Scheme: acl.World, Name: acl.Anyone, Perms: acl.All}, {ID: acl.DigestOf(pick(m.rng, "ann", "bob"), ""), Perms: acl.Read}})
 	list = pick(m.rng, list, acl.List{})
 	switch m.rng.IntN(14) {
 	case 0, 1:

@@ -266,7 +266,7 @@ func (m *Machine) forgetSpent(o Owner, upTo Zxid) {
 // Spent yields the spent watches that are retained for a session, sorted by path and then mode.
 func (s *Sessions) Spent(o Owner) iter.Seq[SpentWatch] {
 	return func(yield func(SpentWatch) bool) {
-		treeOf(s.spent).Ascend(SpentWatch{Watch: Watch{Owner: o}}, func(w SpentWatch) bool { return w.Owner == o && yield(w) })
+		treeOf(s.spent).Ascend(SpentWatch{Owner: o}, func(w SpentWatch) bool { return w.Owner == o && yield(w) })
 	}
 }
 

@@ -68,7 +68,7 @@ func TestTheTypeScriptReferenceListsThePublicNames(t *testing.T) {
 
 	// The page lists these types by their members. Those of Znodes, which Session inherits too, appear only for Client.
 	bases := map[string]string{"Client": "|Znodes", "Job": "|Enqueued"}
-	for _, owner := range strings.Fields("Client Transaction Session Lock Job Registration Live Watch Server") {
+	for owner := range strings.FieldsSeq("Client Transaction Session Lock Job Registration Live Watch Server") {
 		if owner != "Client" {
 			names = slices.DeleteFunc(names, func(name string) bool { return name == owner })
 		}

@@ -277,7 +277,7 @@ func (r *rotation) start(cas ...string) {
 // startJava starts Curator with the properties of docs/operations/zookeeper.md, and a key store.
 func (r *rotation) startJava() *holder {
 	var jars []string
-	for _, name := range strings.Fields(`curator-recipes curator-framework curator-client zookeeper guava slf4j-api
+	for name := range strings.FieldsSeq(`curator-recipes curator-framework curator-client zookeeper guava slf4j-api
 		netty-codec netty-resolver netty-transport-native-unix-common`) {
 		jars = append(jars, "/usr/share/java/"+name+".jar")
 	}

@@ -96,7 +96,7 @@ func (w *world) provoke() {
 
 // aclFor returns an ACL that grants everything to one user.
 func (w *world) aclFor(user string) acl.List {
-	l, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.User, Name: user}, Perms: acl.All}})
+	l, err := acl.NewList([]acl.Entry{{Scheme: acl.User, Name: user, Perms: acl.All}})
 	w.check(err)
 	return l
 }

@@ -48,7 +48,7 @@ var rules = []rule{
 	{superuserRule, isSuperuserOnly, &scenario{user: ordinary}, func(t *testing.T, _ *row, o *outcome) {
 		checkRestricted(t, denied, o)
 	}},
-	{loginRule, nil, &scenario{options: options{requireLogin: true}, anonymous: true}, func(t *testing.T, r *row, o *outcome) {
+	{loginRule, nil, &scenario{requireLogin: true, anonymous: true}, func(t *testing.T, r *row, o *outcome) {
 		wantRejected(t, o, "auth_failed")
 		wantAudit(t, o, audit.Record{Op: "login", Result: "auth_failed", Protocol: r.request.protocol()})
 	}},
@@ -58,7 +58,7 @@ var rules = []rule{
 	{endedSessionRule, nil, &scenario{before: expireSession}, func(t *testing.T, _ *row, o *outcome) {
 		wantRejected(t, o, "session_expired", disconnected)
 	}},
-	{dataLimitRule, storesData, &scenario{options: options{oversized: true}}, func(t *testing.T, r *row, o *outcome) {
+	{dataLimitRule, storesData, &scenario{oversized: true}, func(t *testing.T, r *row, o *outcome) {
 		wantRejected(t, o, map[string]string{"http": "too_large", "zookeeper": "bad_arguments"}[r.request.protocol()])
 	}},
 	{quotaRule, growsTree, &scenario{before: exhaustQuota}, func(t *testing.T, _ *row, o *outcome) {

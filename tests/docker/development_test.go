@@ -65,7 +65,7 @@ func newUserProject(t *testing.T) userProject {
 func newClone(t *testing.T) userProject {
 	p := newUserProject(t)
 	defer syscall.Umask(syscall.Umask(0o077))
-	for _, part := range strings.Fields("docker-compose.yml Dockerfile .dockerignore LICENSE Makefile go.mod go.sum cmd httpapi internal raftfsm sessions web tests/docker") {
+	for part := range strings.FieldsSeq("docker-compose.yml Dockerfile .dockerignore LICENSE Makefile go.mod go.sum cmd httpapi internal raftfsm sessions web tests/docker") {
 		copyAll(t, filepath.Join(docker.Root, part), filepath.Join(p.dir, part))
 	}
 	p.compose("build", "holt-1") // The other members then find its layers.

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -39,9 +40,7 @@ func (b *Binary) NewCluster(t testing.TB, n int, extraEnv Env) *Cluster {
 	for _, m := range c.Members {
 		m.Env["HOLT_CLUSTER"] = strings.Join(list, ",")
 		m.Env["HOLT_PEER_SECRET"] = "a secret of the tests"
-		for k, v := range extraEnv {
-			m.Env[k] = v
-		}
+		maps.Copy(m.Env, extraEnv)
 	}
 	return c
 }

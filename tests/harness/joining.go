@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"maps"
 	"os"
 	"testing"
 	"time"
@@ -34,9 +35,7 @@ func (c *Cluster) NewJoiner(b *Binary, name string, extraEnv Env) *Member {
 		}
 		m.Env["HOLT_JOIN"] += other.URL
 	}
-	for k, v := range extraEnv {
-		m.Env[k] = v
-	}
+	maps.Copy(m.Env, extraEnv)
 	return m
 }
 

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -115,8 +116,8 @@ func reimported(file string, text []byte, old, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := len(parsed.Imports) - 1; i >= 0; i-- {
-		path := parsed.Imports[i].Path
+	for _, spec := range slices.Backward(parsed.Imports) {
+		path := spec.Path
 		if !strings.HasPrefix(path.Value, `"`+old+`/`) {
 			continue
 		}

@@ -137,7 +137,7 @@ func TestCycleEndsWhenEveryMemberHasANewSnapshot(t *testing.T) {
 		}
 	}
 	create(0, "2-900-1700000000001")
-	cycle := &snapshotCycle{probe: probe{target: &target{cluster: c}}}
+	cycle := &snapshotCycle{target: &target{cluster: c}}
 	cycle.startSnapshots, _ = c.snapshots()
 	create(0, "2-1800-1700000000002")
 	if cycle.awaitEnd(0) {

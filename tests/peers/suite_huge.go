@@ -139,7 +139,7 @@ func (r *hugeRun) writeThroughSnapshots(t *target) ([]float64, error) {
 	}}
 	await := t.awaitZooKeeperSnapshots
 	if t.server != zooKeeperServer { // Small writes would take minutes to make a snapshot due.
-		cycle := &snapshotCycle{probe: probe{target: t}}
+		cycle := &snapshotCycle{target: t}
 		if err := cycle.provokeSnapshot(); err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -249,9 +250,7 @@ func TestDoctorReportsDifferingSettings(t *testing.T) {
 		"HOLT_MAX_DATA_BYTES": "4096", "HOLT_SASL_SUPERUSERS": "ann", "HOLT_KERBEROS_REMOVE_HOST": "true", "HOLT_KERBEROS_REMOVE_REALM": "true",
 		"HOLT_KERBEROS_RULES": "RULE:[1:$1]\nDEFAULT", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "40s",
 	}
-	for variable, value := range differences {
-		odd.Env[variable] = value
-	}
+	maps.Copy(odd.Env, differences)
 	c.Start()
 	o := newOnCall(t, c.Members[0])
 	for variable := range differences {

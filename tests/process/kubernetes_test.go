@@ -36,7 +36,7 @@ type statefulSet struct {
 func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 	t.Parallel()
 	var set statefulSet
-	for _, doc := range strings.Split(readFile(t, "docs/kubernetes.yaml"), "\n---\n") {
+	for doc := range strings.SplitSeq(readFile(t, "docs/kubernetes.yaml"), "\n---\n") {
 		var s statefulSet
 		if _, err := yaml.Unmarshal([]byte(doc), &s, yaml.DecodeOpts{}); err != nil {
 			t.Fatal(err)

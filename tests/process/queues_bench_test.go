@@ -64,7 +64,7 @@ func (load queueLoad) fill(b *testing.B, c *client.Client) {
 func (load queueLoad) run(b *testing.B) {
 	cluster := bin.NewCluster(b, load.members, nil).Start()
 	load.fill(b, cluster.Client(0))
-	transport := &queueTransport{Transport: http.Transport{MaxIdleConnsPerHost: load.workers}}
+	transport := &queueTransport{MaxIdleConnsPerHost: load.workers}
 	defer transport.CloseIdleConnections()
 	var queues []*recipes.Queue
 	for i := range load.workers {

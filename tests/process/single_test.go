@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
@@ -156,9 +157,7 @@ func TestAnInvalidConfigurationIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := bin.NewMember(t, "x")
-			for k, v := range c.env {
-				m.Env[k] = v
-			}
+			maps.Copy(m.Env, c.env)
 			if code := m.Start().Exit(endTime); code != exitUsage {
 				t.Errorf("the member exited with status %d, want %d", code, exitUsage)
 			}

@@ -2,6 +2,7 @@ package process
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -33,14 +34,12 @@ func newPods(t *testing.T, replicas string) *pods {
 		_, raftPort, _ := net.SplitHostPort(p.members[0].RaftAddr)
 		fmt.Fprintf(&hosts, "%s %s.holt\n", ip, m.Name)
 		m.URL = "http://" + ip + ":" + httpPort
-		for name, value := range (harness.Env{
+		maps.Copy(m.Env, harness.Env{
 			"HOLT_HTTP_ADDR": ip + ":" + httpPort, "HOLT_URL": "http://" + m.Name + ".holt:" + httpPort,
 			"HOLT_RAFT_ADDR": ip + ":" + raftPort, "HOLT_RAFT_ADVERTISE": m.Name + ".holt:" + raftPort,
 			"HOLT_REPLICAS_FILE": p.path("replicas"), "HOLT_PEER_SECRET": "a secret of the tests",
 			"HOLT_SUPER": "admin", "HOLT_SUPER_PASSWORD_FILE": p.path("password"), "HOLT_REQUIRE_LOGIN": "true",
-		}) {
-			m.Env[name] = value
-		}
+		})
 	}
 	p.write("hosts", hosts.String())
 	p.write("password", "the superuser's password\n")

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -18,9 +19,7 @@ import (
 func serveWithAccounts(t *testing.T, more harness.Env) *harness.Member {
 	t.Helper()
 	env := harness.Env{"HOLT_SUPER": rootDigest()}
-	for name, value := range more {
-		env[name] = value
-	}
+	maps.Copy(env, more)
 	return serve(t, env)
 }
 

@@ -196,7 +196,7 @@ func TestThePreviewOfAnImportReadsFourSubtreesAtATime(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	var export strings.Builder
-	for _, name := range strings.Fields("a b c d e f") {
+	for name := range strings.FieldsSeq("a b c d e f") {
 		put(t, m, "/app/"+name, "old")
 		export.WriteString(`{"path":"/app/` + name + `","mode":"persistent","data":"new"}` + "\n")
 	}

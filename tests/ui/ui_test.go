@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"strconv"
@@ -71,8 +72,6 @@ func countFromEnv(t *testing.T, variable string, fallback int) int {
 func serve(t *testing.T, more harness.Env) *harness.Member {
 	t.Helper()
 	m := bin.NewMember(t, "a")
-	for k, v := range more {
-		m.Env[k] = v
-	}
+	maps.Copy(m.Env, more)
 	return m.Start().Ready()
 }

@@ -132,7 +132,7 @@ func (r *runbook) run(section string, step int) string {
 // startMembers performs the first step: it starts a member beside each server, with the settings on the page.
 func (r *runbook) startMembers() *zktest.Cluster {
 	env := harness.Env{"HOLT_SUPER": rootDigest}
-	for _, setting := range strings.Fields(r.take(switchSection, 1)) {
+	for setting := range strings.FieldsSeq(r.take(switchSection, 1)) {
 		name, value, _ := strings.Cut(setting, "=")
 		env[name] = value
 	}

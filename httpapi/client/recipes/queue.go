@@ -165,7 +165,7 @@ func (q *Queue) require(ctx context.Context, path, inPolicy, inACL string) error
 
 // denial returns the error for the permissions that a grant lacks, or nil. A nil grant restricts nothing.
 func denial(path, by string, grant *wire.Grant, needed string) error {
-	for _, letter := range strings.Split(needed, "") {
+	for letter := range strings.SplitSeq(needed, "") {
 		if grant != nil && !strings.Contains(grant.May, letter) {
 			return &client.Error{Op: "take", Problem: wire.Problem{
 				Code: wire.NoAuth, Path: path, Denial: &wire.Denial{Missing: letter, By: by, Path: grant.Path},

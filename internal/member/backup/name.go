@@ -53,6 +53,6 @@ func parseName(name string) (info Info, ok bool) {
 	zxid, zxidErr := strconv.ParseUint(parts[1], 10, 63)
 	taken, timeErr := time.Parse(nameTimeLayout, parts[2])
 	lineage, lineageOK := znode.ParseLineage(parts[3])
-	info = Info{File: File{Name: name}, Lineage: lineage, Zxid: znode.Zxid(zxid), Time: taken, Encrypted: parts[4] != ""}
+	info = Info{Name: name, Lineage: lineage, Zxid: znode.Zxid(zxid), Time: taken, Encrypted: parts[4] != ""}
 	return info, zxidErr == nil && timeErr == nil && lineageOK
 }

@@ -74,7 +74,7 @@ type reporter struct {
 
 // add reports a finding about a member, or about the cluster if member is "". The caller completes it.
 func (r *reporter) add(severity wire.Severity, member, format string, args ...any) *finding {
-	f := &finding{Finding: wire.Finding{Check: r.check, Severity: severity, Member: member, Summary: fmt.Sprintf(format, args...)}}
+	f := &finding{Check: r.check, Severity: severity, Member: member, Summary: fmt.Sprintf(format, args...)}
 	r.findings = append(r.findings, f)
 	return f
 }

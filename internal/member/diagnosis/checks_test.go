@@ -24,8 +24,8 @@ func healthy(machine *znode.Machine) *Examination {
 	e := &Examination{Now: now, Status: raftfsm.Status{Name: "m1", Leader: "m1", ClusterVersion: 9}, State: machine.State(), SettledIndex: 100}
 	for _, name := range []string{"m1", "m2", "m3"} {
 		e.Members = append(e.Members, Member{
-			MemberStatus: raftfsm.MemberStatus{Member: raftfsm.Member{Name: name}, Voter: true},
-			Report:       &raftfsm.Report{Ready: true, AppliedIndex: 100, DiskFree: 2000, Version: "v1", LogVersion: 9},
+			Name: name, Voter: true,
+			Report: &raftfsm.Report{Ready: true, AppliedIndex: 100, DiskFree: 2000, Version: "v1", LogVersion: 9},
 			Facts: &Facts{
 				Now: now, DiskReserve: 1000, Backups: &Backups{Every: time.Hour, Current: now.Add(-2 * time.Hour)}, Superuser: "fingerprint",
 				Settings: map[string]string{"HOLT_MAX_DATA_BYTES": "1024", "HOLT_USERS_FILE": "/etc/" + name, "HOLT_NAME": name},
@@ -47,8 +47,8 @@ func describe(e *Examination, detailed bool) string {
 // exactly one finding with the right severity. Values within the thresholds give none.
 func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	const day = 24 * time.Hour
-	crashes := background.Failure{Task: background.Task{Name: "process", Problem: "it crashes", Action: "read the log"}, Error: "it has restarted"}
-	sweep := background.Failure{Task: background.Task{Name: "sweep", Problem: "cannot sweep"}, Error: "no broom"}
+	crashes := background.Failure{Name: "process", Problem: "it crashes", Action: "read the log", Error: "it has restarted"}
+	sweep := background.Failure{Name: "sweep", Problem: "cannot sweep", Error: "no broom"}
 	certificate := func(life, left time.Duration) func(*Member) {
 		return func(m *Member) {
 			m.Facts.Certificates = []Certificate{{Variable: "HOLT_TLS_CERT", NotBefore: m.Facts.Now.Add(left - life), NotAfter: m.Facts.Now.Add(left)}}
@@ -304,8 +304,8 @@ func TestAMemberWithoutItsFilesIsAdvisedToSaveItsState(t *testing.T) {
 	e.Status.Leader = ""
 	m := &e.Members[0]
 	m.Report.Ready = false
-	m.Report.Health = command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
-	m.Facts.Failures = []background.Failure{{Task: background.Task{Name: raftfsm.DataFilesTask, Problem: "a file is gone", Action: "save a backup"}}}
+	m.Report.Health = command.HealthReport{Level: command.Sick, Cause: command.CauseDiskStalled}
+	m.Facts.Failures = []background.Failure{{Name: raftfsm.DataFilesTask, Problem: "a file is gone", Action: "save a backup"}}
 	findings := fmt.Sprint(publish(examine(e), true))
 	if !strings.Contains(findings, "data directory has been moved") || strings.Contains(findings, "hears from no leader") || strings.Contains(findings, "repair the disk") {
 		t.Errorf("the findings are %s, want them to blame the data directory alone", findings)
@@ -334,7 +334,7 @@ func TestAnUnreachableMemberIsNamedAsTheObstacleToAnUpgrade(t *testing.T) {
 // member is down, the connection's error is shown without that finding.
 func TestBrokenLinkIsReportedUnlessTheMemberIsDown(t *testing.T) {
 	e := healthy(znode.NewMachine())
-	broken := []background.Failure{{Task: background.Task{Name: peer.ConnectionTask, Peer: "m3"}, Error: "no route"}}
+	broken := []background.Failure{{Name: peer.ConnectionTask, Peer: "m3", Error: "no route"}}
 	e.Members[1].Facts.Failures = broken
 	if got := describe(e, true); got != "" {
 		t.Errorf("just after m3 has started: %s, want no findings", got)
@@ -377,7 +377,7 @@ func TestAnonymousWriteAccessIsAnInfoFindingUntilAPolicyForbidsIt(t *testing.T) 
 	if got := findings(); !strings.HasPrefix(got, "info open_cluster: anonymous clients") {
 		t.Errorf("without a policy: %s, want an open_cluster note", got)
 	}
-	readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
+	readOnly, err := acl.NewList([]acl.Entry{{Scheme: acl.World, Name: acl.Anyone, Perms: acl.Read}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -396,7 +396,7 @@ func TestAnonymousWriteAccessIsAnInfoFindingUntilAPolicyForbidsIt(t *testing.T) 
 func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 	for cause, want := range map[command.HealthCause]string{command.CauseOtherCluster: "another cluster", command.CauseLineageMismatch: "different clusters"} {
 		e := healthy(znode.NewMachine())
-		e.Members[0].Report.Health = command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
+		e.Members[0].Report.Health = command.HealthReport{Level: command.Detached, Cause: cause}
 		e.Members[1].Report = nil
 		e.Members[2].Report = nil
 		if got := describe(e, true); !strings.Contains(got, want) || strings.Contains(got, "\n") {
@@ -410,7 +410,7 @@ func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 func TestAStuckLeaderIsBlamedInsteadOfTheNetwork(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	for i, cause := range []command.HealthCause{command.CauseLeaderStuck, command.CauseNoQuorum, command.CauseNoQuorum} {
-		e.Members[i].Report.Health = command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
+		e.Members[i].Report.Health = command.HealthReport{Level: command.Detached, Cause: cause}
 	}
 	got := describe(e, true)
 	if !strings.HasPrefix(got, "critical member_sick: m1 ") || !strings.Contains(got, "leader_stuck") || strings.Contains(got, "no_quorum") {

@@ -156,7 +156,7 @@ func (d *Doctor) collect(ctx context.Context) *Examination {
 		e.Members[i].MemberStatus = status
 	}
 	if e.member(e.Status.Name) == nil {
-		e.Members = append(e.Members, Member{MemberStatus: raftfsm.MemberStatus{Member: raftfsm.Member{Name: e.Status.Name}}})
+		e.Members = append(e.Members, Member{Name: e.Status.Name})
 	}
 	var wg sync.WaitGroup
 	for i := range e.Members {

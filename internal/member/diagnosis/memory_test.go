@@ -104,7 +104,7 @@ func TestTheTimelineKeepsOnlyTheNewestElectionsAndDropsNoOtherEventForThem(t *te
 // A membership change that lacks the previous member list, as after a snapshot, is described by comparing it with the
 // last list that Memory has observed. If there is none, it gives no timeline event.
 func TestTheFirstChangeAfterASnapshotIsComparedWithTheObservedMembers(t *testing.T) {
-	a, b := raftfsm.MemberStatus{Member: raftfsm.Member{Name: "a"}, Voter: true}, raftfsm.MemberStatus{Member: raftfsm.Member{Name: "b"}, Observer: true}
+	a, b := raftfsm.MemberStatus{Name: "a", Voter: true}, raftfsm.MemberStatus{Name: "b", Observer: true}
 	m := NewMemory("a", time.Now)
 	m.Reconfigured(raftfsm.Reconfiguration{Index: 5, After: []raftfsm.MemberStatus{a}})
 	m.observed([]raftfsm.MemberStatus{a}, nil)

@@ -101,7 +101,7 @@ func (z *Resizer) nextSuccessor(members []wire.MemberReport) string {
 func CheckRestart(voters Set, ready func(ordinal int) bool) error {
 	members := make([]wire.MemberReport, voters.Count)
 	for i := range members {
-		members[i] = wire.MemberReport{Member: wire.Member{ID: voters.pod(i), Voter: true}, Reachable: true, Ready: ready(i)}
+		members[i] = wire.MemberReport{ID: voters.pod(i), Voter: true, Reachable: true, Ready: ready(i)}
 	}
 	return checkRollingUpdate(members, voters)
 }

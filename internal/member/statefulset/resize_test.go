@@ -19,7 +19,7 @@ type model struct {
 
 // newModel returns a healthy cluster with the given replicas and leader.
 func newModel(r Replicas, leader string) *model {
-	c := &model{ClusterReport: wire.ClusterReport{Leader: leader}}
+	c := &model{Leader: leader}
 	for _, pod := range r.Members(member("holt-0")) {
 		m := wire.MemberReport{Member: member(pod.ID), Reachable: true, Ready: true}
 		m.Voter, m.Observer = *pod.Voter, !*pod.Voter
@@ -29,7 +29,7 @@ func newModel(r Replicas, leader string) *model {
 }
 
 func (c *model) AddMember(_ context.Context, m wire.NewMember) (*wire.Cluster, error) {
-	c.Members = append(c.Members, wire.MemberReport{Member: wire.Member{ID: m.ID, RaftAddr: m.RaftAddr, URL: m.URL, Observer: !*m.Voter}})
+	c.Members = append(c.Members, wire.MemberReport{ID: m.ID, RaftAddr: m.RaftAddr, URL: m.URL, Observer: !*m.Voter})
 	return &wire.Cluster{}, nil
 }
 

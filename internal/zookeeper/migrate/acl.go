@@ -72,7 +72,7 @@ func (a *acl) list() (l guard.List, whole bool) {
 	var all []guard.Entry
 	for _, i := range a.ids {
 		scheme, err := guard.ParseScheme(i.scheme)
-		e := guard.Entry{ID: guard.ID{Scheme: scheme, Name: i.id}, Perms: guard.Perms(i.perms) & guard.All}
+		e := guard.Entry{Scheme: scheme, Name: i.id, Perms: guard.Perms(i.perms) & guard.All}
 		if err == nil {
 			_, err = guard.NewList([]guard.Entry{e})
 		}
@@ -85,7 +85,7 @@ func (a *acl) list() (l guard.List, whole bool) {
 	}
 	l, err := guard.NewList(all)
 	if err != nil { // No entries remain, or the list exceeds holt's limits.
-		l, _ = guard.NewList([]guard.Entry{{ID: guard.ID{Scheme: guard.World, Name: guard.Anyone}}})
+		l, _ = guard.NewList([]guard.Entry{{Scheme: guard.World, Name: guard.Anyone}})
 		return l, false
 	}
 	return l, whole

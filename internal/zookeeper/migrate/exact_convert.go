@@ -131,8 +131,8 @@ func (c *exactConverter) add(path znode.Path, n *node) error {
 	// holt's counters have 64 bits, so one that has become negative continues above 2³¹.
 	z := znode.ImportedZnode{
 		Path: path, Data: n.data, ACL: c.convertACL(path, n.acl),
-		Preserved: znode.Preserved{Version: int64(uint32(n.version)), Aversion: int64(uint32(n.aversion)), Ctime: n.ctime, Mtime: n.mtime},
-		Czxid:     znode.Zxid(n.czxid), Mzxid: znode.Zxid(n.mzxid), Pzxid: znode.Zxid(max(n.pzxid, n.czxid)),
+		Version: int64(uint32(n.version)), Aversion: int64(uint32(n.aversion)), Ctime: n.ctime, Mtime: n.mtime,
+		Czxid: znode.Zxid(n.czxid), Mzxid: znode.Zxid(n.mzxid), Pzxid: znode.Zxid(max(n.pzxid, n.czxid)),
 		Children: uint64(len(n.children)),
 	}
 	z.Created = max(uint64(uint32(n.created)), z.Children)

@@ -94,7 +94,7 @@ func (t *exportACLs) add(l guard.List) int64 {
 		}
 	}
 	if a.entries == nil {
-		a.entries = []guard.Entry{{ID: guard.ID{Scheme: guard.World, Name: guard.Anyone}}}
+		a.entries = []guard.Entry{{Scheme: guard.World, Name: guard.Anyone}}
 	}
 	t.byList[l], t.ordered = a, append(t.ordered, a)
 	return a.number

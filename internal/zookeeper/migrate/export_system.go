@@ -14,7 +14,7 @@ import (
 const usageName = "zookeeper_stats"
 
 // configACL is the ACL that ZooKeeper gives to /zookeeper/config. An open one would let any client reconfigure the ensemble.
-var configACL, _ = guard.NewList([]guard.Entry{{ID: guard.ID{Scheme: guard.World, Name: guard.Anyone}, Perms: guard.Read}})
+var configACL, _ = guard.NewList([]guard.Entry{{Scheme: guard.World, Name: guard.Anyone, Perms: guard.Read}})
 
 // surveyQuotas selects the quotas that ZooKeeper can enforce.
 func (e *Export) surveyQuotas() {

@@ -152,7 +152,7 @@ func (t *tree) apply(h header, d *decoder, topLevel bool) error {
 // applyCreate replays any of the four create transactions.
 func (t *tree) applyCreate(h header, d *decoder) {
 	path := d.Text()
-	n := &node{czxid: int64(h.zxid), mzxid: int64(h.zxid), pzxid: int64(h.zxid), metadata: metadata{ctime: h.time, mtime: h.time}}
+	n := &node{czxid: int64(h.zxid), mzxid: int64(h.zxid), pzxid: int64(h.zxid), ctime: h.time, mtime: h.time}
 	n.data, n.size = d.data()
 	n.acl = d.acl()
 	switch h.kind {

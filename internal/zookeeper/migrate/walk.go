@@ -132,7 +132,7 @@ func (w *walker) runRound(ctx context.Context) {
 func (w *walker) advance(ctx context.Context, p *pendingZnode) {
 	switch p.step {
 	case needsACL:
-		p.znode = &liveZnode{sourceZnode: sourceZnode{path: p.path}}
+		p.znode = &liveZnode{path: p.path}
 		p.err = w.reader.readACL(ctx, p.znode)
 	case needsChildren:
 		p.err = w.reader.readChildren(ctx, p.znode)

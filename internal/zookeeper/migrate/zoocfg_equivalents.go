@@ -80,7 +80,7 @@ func matchesKey(keys, key string) bool {
 // checkWords translates the list of four-letter words.
 func (p *Preflight) checkWords() {
 	var known, unknown []string
-	for _, word := range strings.Fields(strings.ReplaceAll(p.config.value("4lw.commands.whitelist"), ",", " ")) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(p.config.value("4lw.commands.whitelist"), ",", " ")) {
 		if fourletter.Check(word) == nil {
 			known = append(known, word)
 		} else {

@@ -236,8 +236,8 @@ func TestConditionalWritesWorkAfterAVersionWrapsAround(t *testing.T) {
 		b := must(znode.NewImportBuilder(sourceZxid, nil, 0))
 		for _, z := range []znode.ImportedZnode{
 			{Path: znode.Root, Pzxid: 6, Created: 2, Children: 2},
-			{Path: znode.MustPath("/acl"), Czxid: 5, Mzxid: 5, Pzxid: 5, Preserved: znode.Preserved{Aversion: math.MaxInt32}},
-			{Path: znode.MustPath("/data"), Czxid: 6, Mzxid: 7, Pzxid: 6, Preserved: znode.Preserved{Version: math.MaxInt32}},
+			{Path: znode.MustPath("/acl"), Czxid: 5, Mzxid: 5, Pzxid: 5, Aversion: math.MaxInt32},
+			{Path: znode.MustPath("/data"), Czxid: 6, Mzxid: 7, Pzxid: 6, Version: math.MaxInt32},
 		} {
 			if err := b.Add(&z); err != nil {
 				t.Fatal(err)

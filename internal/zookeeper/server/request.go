@@ -150,7 +150,7 @@ func decodeACL(d *jute.Decoder) (l requestACL) {
 		}
 		scheme, err := acl.ParseScheme(string(schemeName))
 		l.invalid = err != nil || n > acl.MaxEntries
-		l.entries = append(l.entries, acl.Entry{ID: acl.ID{Scheme: scheme, Name: string(name)}, Perms: perms})
+		l.entries = append(l.entries, acl.Entry{Scheme: scheme, Name: string(name), Perms: perms})
 	}
 	return l
 }

@@ -91,7 +91,7 @@ func (c *testCluster) checkRevocation(login revokedLogin, fault func(follower in
 	write := func(op znode.Op) { must(leader.Write(t.Context(), c.superuser(), "", op)) }
 	secret := znode.MustPath("/secret")
 	create := znode.CreateOp(secret, "old", znode.Persistent)
-	create.ACL = must(acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.User, Name: "bob"}, Perms: acl.All}}))
+	create.ACL = must(acl.NewList([]acl.Entry{{Scheme: acl.User, Name: "bob", Perms: acl.All}}))
 	write(create)
 	password := "the password of ann"
 	must(leader.SetUser(t.Context(), c.superuser(), "ann", service.UserUpdate{Password: &password, Groups: []string{acl.Superusers}}))

@@ -22,7 +22,7 @@ var (
 	// systemChildren are the children of systemRoot. config must be empty, because Curator would replace its connect
 	// string with the addresses in it.
 	systemChildren = []string{"config", "quota"}
-	systemACL, _   = acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
+	systemACL, _   = acl.NewList([]acl.Entry{{Scheme: acl.World, Name: acl.Anyone, Perms: acl.Read}})
 )
 
 // inSystemTree reports whether p is /zookeeper or below it.

@@ -177,7 +177,7 @@ func (a archive) program(name string) error {
 	if err != nil {
 		return fmt.Errorf("ldd %s: %w", path, err)
 	}
-	for _, word := range strings.Fields(string(out)) {
+	for word := range strings.FieldsSeq(string(out)) {
 		if filepath.IsAbs(word) {
 			if err := a.file(word, word); err != nil {
 				return err

@@ -28,7 +28,7 @@ func DialHolt(addr string, options Options) (Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &holtConn{httpConn: httpConn{socket: s}}
+	c := &holtConn{socket: s}
 	if options.MinimalHeaders {
 		c.readHeaders = "Prefer: return=minimal\r\n"
 	}

@@ -75,7 +75,7 @@ func randomRules(rng *rand.Rand) *Rules {
 		if groups := some(); len(groups) > 0 && rng.IntN(2) == 0 {
 			var p Policy
 			for _, group := range groups {
-				p.Entries = append(p.Entries, acl.Entry{ID: acl.ID{Scheme: acl.Group, Name: group}, Perms: acl.Read})
+				p.Entries = append(p.Entries, acl.Entry{Scheme: acl.Group, Name: group, Perms: acl.Read})
 			}
 			r.Policies[path] = p
 		}

@@ -36,7 +36,7 @@ type worker struct {
 func newClientPool(n int, hosts []host, make requestFunc) *clientPool {
 	c := &clientPool{}
 	for i := range n {
-		c.clients = append(c.clients, &worker{conn: conn{host: hosts[i%len(hosts)]}, make: make,
+		c.clients = append(c.clients, &worker{host: hosts[i%len(hosts)], make: make,
 			rnd: rand.New(rand.NewPCG(uint64(i), 1))})
 	}
 	return c

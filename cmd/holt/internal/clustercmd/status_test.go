@@ -14,7 +14,7 @@ import (
 // 1000 transactions behind or short of disk space. The status table has four lines in each case.
 func TestClusterProblemsDescribesUnhealthyMembers(t *testing.T) {
 	member := func(id string, change func(*wire.MemberReport)) wire.MemberReport {
-		m := wire.MemberReport{Member: wire.Member{ID: id, Voter: true}, Reachable: true, Ready: true}
+		m := wire.MemberReport{ID: id, Voter: true, Reachable: true, Ready: true}
 		change(&m)
 		return m
 	}
@@ -48,9 +48,9 @@ func TestClusterProblemsDescribesUnhealthyMembers(t *testing.T) {
 // no_quorum that would repeat it. It still prints the other findings and one hint to run holt doctor.
 func TestStatusWithoutAQuorumGivesEachCauseOnce(t *testing.T) {
 	report := &wire.ClusterReport{Name: "m1", Members: []wire.MemberReport{
-		{Member: wire.Member{ID: "m1", Voter: true}, Reachable: true, Ready: true, Unhealthy: "no_quorum"},
-		{Member: wire.Member{ID: "m2", Voter: true, RaftAddr: "host:7071"}},
-		{Member: wire.Member{ID: "m3", Observer: true}},
+		{ID: "m1", Voter: true, Reachable: true, Ready: true, Unhealthy: "no_quorum"},
+		{ID: "m2", Voter: true, RaftAddr: "host:7071"},
+		{ID: "m3", Observer: true},
 	}}
 	var stderr strings.Builder
 	printStatusFindings(&cli.Console{Err: &stderr}, []wire.Finding{
@@ -97,8 +97,8 @@ func TestAgesAndSizesAreFormattedWithUnits(t *testing.T) {
 func TestStatusDoesNotCallMembersOfAnotherLineageUnreachable(t *testing.T) {
 	for cause, want := range map[string]string{"other_cluster": "serves no clients", "lineage_mismatch": "different clusters"} {
 		report := &wire.ClusterReport{Name: "observer", Members: []wire.MemberReport{
-			{Member: wire.Member{ID: "voter", Voter: true}},
-			{Member: wire.Member{ID: "observer", Observer: true}, Reachable: true, Ready: true, Unhealthy: cause},
+			{ID: "voter", Voter: true},
+			{ID: "observer", Observer: true, Reachable: true, Ready: true, Unhealthy: cause},
 		}}
 		if got := strings.Join(clusterProblems(report), "; "); !strings.Contains(got, want) || strings.Contains(got, "reach") {
 			t.Errorf("with %s, the problems are %q, want %q and no mention of unreachable members", cause, got, want)

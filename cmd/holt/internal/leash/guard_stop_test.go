@@ -27,7 +27,7 @@ func TestWaitForBackgroundWorkStaysWithinTheLease(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := &guardian{
-				settings:      settings{length: 30 * time.Second, grace: 10 * time.Second, awaitBackground: true},
+				length: 30 * time.Second, grace: 10 * time.Second, awaitBackground: true,
 				exited:        true,
 				holderGone:    test.holderGone,
 				leaseEnd:      time.Now().Add(30 * time.Second),

@@ -73,7 +73,7 @@ func ifReady(tree *parse.Tree, reads [][]parse.Node, body ...parse.Node) parse.N
 		all.Args = append(all.Args, newPipe(newCall(tree, pos, readyFunction, args...)))
 	}
 	list := &parse.ListNode{NodeType: parse.NodeList, Pos: pos, Nodes: body}
-	return &parse.IfNode{BranchNode: parse.BranchNode{NodeType: parse.NodeIf, Pos: pos, Pipe: newPipe(all), List: list}}
+	return &parse.IfNode{NodeType: parse.NodeIf, Pos: pos, Pipe: newPipe(all), List: list}
 }
 
 func newPipe(commands ...*parse.CommandNode) *parse.PipeNode {

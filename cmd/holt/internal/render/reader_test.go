@@ -157,7 +157,7 @@ func TestRenderReadsDocumentsOnASlowLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		for _, z := range strings.Fields(numbered("/d#= /d#/k=# ", n)) {
+		for z := range strings.FieldsSeq(numbered("/d#= /d#/k=# ", n)) {
 			if _, err := node.Propose(t.Context(), &znode.Txn{Ops: []znode.Op{create(z)}}); err != nil {
 				t.Fatal(err)
 			}
@@ -210,7 +210,7 @@ func TestALaterDenialDoesNotReplaceTheFirstError(t *testing.T) {
 func TestRenderStopsAtTheFirstDenial(t *testing.T) {
 	const n = 20
 	s, c := newServer(t, strings.Fields("/a= /dir= "+numbered("/secret#= ", n))...)
-	for _, p := range strings.Fields(numbered("/secret# ", n)) {
+	for p := range strings.FieldsSeq(numbered("/secret# ", n)) {
 		restrictToBob(t, s, p)
 	}
 	tmpl := mustParse(t, `{{get "/a"}}{{ls "/dir"}}`+numbered(`{{get "/secret#" ""}}`, n)+`{{exists "/"}}`)

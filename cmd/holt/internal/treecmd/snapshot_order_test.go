@@ -11,7 +11,7 @@ import (
 func TestAListWhoseLastBackupMayNotBeTheNewestHasAWarning(t *testing.T) {
 	t.Parallel()
 	info := func(name string, lineage znode.Lineage, zxid znode.Zxid) backup.Info {
-		return backup.Info{File: backup.File{Name: name}, Lineage: lineage, Zxid: zxid}
+		return backup.Info{Name: name, Lineage: lineage, Zxid: zxid}
 	}
 	var out strings.Builder
 	warnAboutOrder(&out, []backup.Info{

@@ -139,7 +139,7 @@ func CheckName(name string) error {
 	if strings.ContainsFunc(name, unicode.IsControl) {
 		return errors.New("the name is not valid: it contains a control character")
 	}
-	if _, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.SASL, Name: name}, Perms: acl.Read}}); err != nil {
+	if _, err := acl.NewList([]acl.Entry{{Scheme: acl.SASL, Name: name, Perms: acl.Read}}); err != nil {
 		return fmt.Errorf("the name is not valid: %w", err)
 	}
 	return nil
