@@ -142,8 +142,8 @@ func (c *Client) KillSession(ctx context.Context, owner string) error {
 
 // endedBy reports whether err says that the session ended for the given reason.
 func endedBy(err error, reason string) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Code() == SessionExpired && e.Problem.Reason == reason
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code() == SessionExpired && e.Problem.Reason == reason
 }
 
 func (c *Client) endSession(ctx context.Context, ownerOrID string) error {

@@ -115,11 +115,11 @@ func separates(before, separator, after string) bool {
 // cutFields splits an entry at its first and its last colon. If it has fewer than two, only the scheme is set.
 func cutFields(entry string) (t EntryText, ok bool) {
 	scheme, rest, _ := strings.Cut(entry, ":")
-	last := strings.LastIndexByte(rest, ':')
-	if last < 0 {
+	id, perms, ok := strings.CutLast(rest, ":")
+	if !ok {
 		return EntryText{Scheme: scheme}, false
 	}
-	return EntryText{scheme, rest[:last], rest[last+1:]}, true
+	return EntryText{scheme, id, perms}, true
 }
 
 // ErrNobody indicates that the auth scheme cannot be expanded, because the caller has neither logged in nor presented a

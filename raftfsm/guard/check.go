@@ -37,7 +37,7 @@ func CheckFile(path string) error {
 		return err
 	}
 	lock, err := lockDirectoryOf(path)
-	if refused := (*StoreError)(nil); errors.As(err, &refused) {
+	if _, refused := errors.AsType[*StoreError](err); refused {
 		return nil // The directory is in use.
 	} else if err != nil {
 		return err

@@ -67,9 +67,8 @@ type dueKey struct {
 
 func dueKeyOf(n *znode.Znode) dueKey {
 	due, _ := n.Due()
-	path := n.Path().String()
-	i := strings.LastIndexByte(path, '/')
-	return dueKey{due, path[:i], path[i+1:]}
+	dir, name, _ := strings.CutLast(n.Path().String(), "/")
+	return dueKey{due, dir, name}
 }
 
 func (p dueKey) before(q dueKey) bool {

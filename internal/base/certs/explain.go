@@ -100,8 +100,8 @@ const (
 // Refused reports whether the peer ended a TLS handshake because the local certificate was invalid or missing. In that
 // case the peer has read no application data. It uses reflection because crypto/tls does not export the alert type.
 func Refused(err error) bool {
-	var op *net.OpError
-	if !errors.As(err, &op) || op.Op != "remote error" || op.Err == nil {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "remote error" || op.Err == nil {
 		return false
 	}
 	alert := reflect.ValueOf(op.Err)
@@ -114,6 +114,6 @@ func Refused(err error) bool {
 
 // Untimely reports whether a certificate was rejected because it has expired or is not valid yet.
 func Untimely(err error) bool {
-	var invalid x509.CertificateInvalidError
-	return errors.As(err, &invalid) && invalid.Reason == x509.Expired
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return ok && invalid.Reason == x509.Expired
 }

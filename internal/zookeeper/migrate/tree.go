@@ -72,11 +72,11 @@ func (t *tree) find(path string) *node {
 
 // splitPath returns the parent's path and the last name. Both are "" if path is not a valid path below the root.
 func splitPath(path string) (parent, name string) {
-	i := strings.LastIndexByte(path, '/')
-	if i < 0 || path[0] != '/' || strings.Contains(path, "//") {
+	if !strings.HasPrefix(path, "/") || strings.Contains(path, "//") {
 		return "", ""
 	}
-	return path[:i], path[i+1:]
+	parent, name, _ = strings.CutLast(path, "/")
+	return parent, name
 }
 
 // put adds a znode from a snapshot. Its parent must exist.

@@ -71,10 +71,8 @@ func (a Addr) String() string { return string(a) }
 
 // host returns an address without its port.
 func host(addr string) string {
-	if i := strings.LastIndexByte(addr, ':'); i >= 0 {
-		return addr[:i]
-	}
-	return addr
+	name, _, _ := strings.CutLast(addr, ":")
+	return name
 }
 
 // Listen opens a listener on a host:port that is not in use.

@@ -98,8 +98,7 @@ func reexec() (int, error) {
 
 // ignoreExitStatus returns nil if err only reports a nonzero exit status, and err otherwise.
 func ignoreExitStatus(err error) error {
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.ExitCode() >= 0 {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() >= 0 {
 		return nil
 	}
 	return err

@@ -49,7 +49,7 @@ func Parse(r io.Reader) (*Rules, error) {
 	if errors.Is(err, yamlfile.ErrTooManyValues) {
 		return nil, fmt.Errorf("the file has more than the limit of %d values", maxValues)
 	}
-	if mistake := new(yamlfile.Error); errors.As(err, &mistake) {
+	if mistake, ok := errors.AsType[*yamlfile.Error](err); ok {
 		return nil, (*Error)(mistake)
 	}
 	if err != nil {

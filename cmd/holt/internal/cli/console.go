@@ -164,7 +164,7 @@ func (con *Console) Execute(ctx context.Context, args []string, subcommand func(
 	if errors.Is(err, ErrDifferent) {
 		return ExitFailed // the differences have been printed
 	}
-	if status := ChildStatus(0); errors.As(err, &status) {
+	if status, ok := errors.AsType[ChildStatus](err); ok {
 		return int(status)
 	}
 	own.PrintError(name, err)

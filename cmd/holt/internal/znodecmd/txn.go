@@ -85,8 +85,7 @@ func (cmd *Txn) Run(ctx context.Context, con *cli.Console, c *client.Client) err
 
 // adviseOn adds a suggested next step to the error of a transaction.
 func (cmd *Txn) adviseOn(err error, ops []wire.Op) error {
-	var failed *client.Error
-	if errors.As(err, &failed) && failed.Code() == client.TooLarge && failed.Problem.Failed != nil {
+	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code() == client.TooLarge && failed.Problem.Failed != nil {
 		switch op := ops[*failed.Problem.Failed]; {
 		case op.Op == "delete":
 			return cli.WithAdvice(err, "delete it in steps with 'holt rm --recursive --batch', which is not atomic")
