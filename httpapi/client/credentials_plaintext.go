@@ -47,7 +47,8 @@ func (a assumedPlaintext) check(r *http.Request, next http.RoundTripper, limit t
 	case sentByMember(res.Header), res.StatusCode == http.StatusUnauthorized:
 		confirmed.Store(true)
 		return nil, nil
-	case res.StatusCode == http.StatusMisdirectedRequest: // The member explains that it requires TLS.
+	case res.StatusCode == http.StatusMisdirectedRequest, res.StatusCode >= http.StatusInternalServerError:
+		// A member explains that it requires TLS, or a proxy reports an outage, which the call must outlast like any other.
 		problem, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
 		refusal := *res
 		refusal.Body = io.NopCloser(bytes.NewReader(problem))

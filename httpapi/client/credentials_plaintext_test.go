@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
@@ -19,6 +20,26 @@ func foreign(status int, body string) responder {
 		return &http.Response{StatusCode: status, Header: http.Header{}, Request: r,
 			Body: io.NopCloser(strings.NewReader(body))}, nil
 	}
+}
+
+func TestACallWithoutASchemeOutlastsAnOutageBehindAProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		back := time.Now().Add(20 * time.Second)
+		transport := responder(func(host string, r *http.Request) (*http.Response, error) {
+			if time.Now().After(back) {
+				return jsonOf(r, 200, `{"path":"/a","stat":{}}`)
+			}
+			if r.Header.Get("Authorization") != "" {
+				t.Error("the login was sent before a member had responded")
+			}
+			return foreign(502, "")(host, r)
+		})
+		c := connect(t, client.Config{Endpoints: []string{"proxy:80"}, HTTP: &http.Client{Transport: transport},
+			User: "ann", Password: "secret", Timeout: time.Minute})
+		if _, err := c.Put(t.Context(), "/a", nil, client.Any()); err != nil {
+			t.Errorf("Put() = %v, want nil", err)
+		}
+	})
 }
 
 // Each case writes twice. Its responder handles the requests without a login.
