@@ -182,3 +182,15 @@ func TestShellQuoteInATemplatePreservesSpecialCharactersForSh(t *testing.T) {
 		t.Errorf("%s printed %q, %v, want %q", script, got, err, value)
 	}
 }
+
+func TestRenderRepeatsNoReloadWithoutItsFile(t *testing.T) {
+	serve(t)
+	renderDir(t, `{{get "/missing"}}`)
+	if err := os.WriteFile(".out.reload-failed", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustExit(t, cli.ExitNotFound, "", "render", "t", "-o", "out", "--reload", "echo reloaded >reloads")
+	if got := fileText("reloads"); got != "" {
+		t.Errorf("the reload has written %q, want it not to run", got)
+	}
+}
