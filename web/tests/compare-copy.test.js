@@ -3,6 +3,7 @@ import assert from "node:assert/strict"
 import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
 import { copyDifferences, copyObstacle } from "../static/compare/compare-copy.js"
 import { differenceList } from "../static/compare/compare-list.js"
+import { parent } from "../static/connection/path.js"
 import { newAction, page, errorResponse, serverResponse, settle } from "./fake-app.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
@@ -40,6 +41,10 @@ async function setUpComparison(t, znodes, b = "/b") {
       const top = url.pathname.slice("/v1/children".length) + "/"
       const names = [...stored.keys()].filter((path) => path.startsWith(top)).map((path) => path.slice(top.length))
       return serverResponse(zxid, { children: names.filter((name) => !name.includes("/")), next: "" })
+    }
+    if (url.pathname.startsWith("/v1/queues")) {
+      const claims = [...stored.keys()].filter((path) => path.endsWith("/taken"))
+      return serverResponse(zxid, { items: claims.map((path) => ({ path: parent(path), state: "running" })) })
     }
     if (method === "GET") {
       const top = decodeURIComponent(url.pathname.slice("/v1/tree".length)), lines = [...stored].filter(([path]) => url.searchParams.get("depth") === "0" ? path === top : below(path, top)).sort(([x], [y]) => x < y ? -1 : 1)
@@ -314,4 +319,45 @@ test("'Copy all' can add jobs at the end, in their order, and then leaves the wa
   w.p.click("Copy")
   await settle()
   assert.deepEqual(jobsOfB(w), ["b0", "about b0", "b1", "a0", "a2", "new"])
+})
+
+test("a name that merely ends in digits is copied like any other", async (t) => {
+  for (const name of ["release-20270109120000", "shard-0000000001", "line-item-0000000001"]) {
+    const w = await setUpComparison(t, { "/a": "", [`/a/${name}`]: "new", "/b": "", [`/b/${name}`]: "old" })
+    await clickInList(t, w, "Copy to B")
+    assert.deepEqual(jobsOfB(w), ["new"], name)
+  }
+})
+
+test("'Copy all' overtakes no job that arrives in one queue while it asks about another", async (t) => {
+  for (const choice of ["Add at the end…", "Keep the numbers…"]) {
+    const w = await setUpComparison(t, {
+      "/a": "", "/a/mail": "", [`/a/mail/${item(0)}`]: "a", "/a/pay": "", [`/a/pay/${item(0)}`]: "a",
+      "/b": "", "/b/mail": "", [`/b/mail/${item(0)}`]: "b", "/b/pay": "",
+    })
+    await clickInList(t, w, "Copy all to B…")
+    w.p.click(choice)
+    await settle()
+    w.set(`/b/pay/${item(3)}`, { data: "late" })
+    w.p.click("Copy")
+    await settle()
+    assert.deepEqual(w.writes, [], choice)
+    assert.match(w.p.text(), /Nothing was copied, because a queue has received/)
+  }
+})
+
+test("a copy does not replace a running job, even if that starts while it asks", async (t) => {
+  const w = await setUpComparison(t, { "/a": "", [`/a/${item(0)}`]: "copied", "/b": "", [`/b/${item(0)}`]: "old" })
+  await clickInList(t, w, "Copy to B")
+  w.set(`/b/${item(0)}/taken`, { data: "claim" })
+  w.p.click("Replace the job")
+  await settle()
+  assert.deepEqual(w.writes, [])
+  w.p.click("Cancel")
+  await clickInList(t, w, "Copy to B")
+  assert.match(w.p.text(), /A worker is running or holding \/b\/item-0000000000/)
+  assert.ok(!w.p.has("Replace the job"))
+  w.p.click("Add at the end")
+  await settle()
+  assert.deepEqual(jobsOfB(w), ["old", "claim", "copied"])
 })

@@ -180,6 +180,7 @@ test("an import asks before a job replaces or overtakes another, and can add it 
           return serverResponse(6, {})
         }
         if (url.pathname === "/v1/limits") return serverResponse(5, { txn_ops: 20, txn_bytes: 1000 })
+        if (url.pathname === "/v1/queues/at") return serverResponse(5, { items: [] })
         if (url.pathname === "/v1/children/at") return serverResponse(5, { children: [waiting], next: "" })
         if (url.searchParams.has("count")) return serverResponse(5, { descendants: 1, bytes: 10 })
         const existing = [["/at", "old"], [`/at/${waiting}`, "waiting"]]

@@ -17,6 +17,7 @@ async function undoDelete(t, deleted, existing, historyWorks) {
   const p = page(t, (_, url, { body }) => {
     const [, resource, path = "/"] = /^\/v1\/(\w+)(.+)?/.exec(url.pathname)
     if (resource === "tree") return serverResponse(9, find(path))
+    if (resource === "acl") return serverResponse(9, { may: "cdrwa" })
     if (resource === "history") return serverResponse(9, { changes: [{ op: "delete", zxid: 6, path }] })
     if (resource === "revert") {
       return historyWorks ? serverResponse(9, { changes: [{ op: "set", path }] }) : errorResponse(9, 412, "bad_version")
@@ -57,10 +58,24 @@ test("an undo that meets a new job offers to add the deleted ones at the end", a
   assert.deepEqual(applied, [["check /q", "create /q/item- first", "create /q/item- second"]])
 })
 
-test("an undo does not offer to add jobs to a queue that has lost its ACL", async (t) => {
-  const { p, error } = await undoDelete(t, [line("/q", "", local), ...jobs], newQueue, false)
-  assert.match(error, /Nothing was restored/)
-  assert.equal(p.text(), "")
+test("an undo gives a recreated queue its ACL back together with its jobs", async (t) => {
+  for (const [existing, label, want] of [
+    [newQueue, "Add the jobs at the end", ["create /q/item- first", "create /q/item- second"]],
+    [[line("/q")], "Restore the jobs", jobs.map(({ path, data }) => `create ${path} ${data}`)],
+  ]) {
+    const { p, applied } = await undoDelete(t, [line("/q", "", local), ...jobs], existing, false)
+    assert.match(p.text(), /Set the ACL of \/q.*\+ Address ::1/)
+    p.click(label)
+    await settle()
+    assert.deepEqual(applied.flat().filter((op) => op !== "raise /q"), ["check /q", ...want, "set_acl /q"])
+  }
+})
+
+test("an undo leaves it to the user to replace a queue's new ACL, which may be stricter", async (t) => {
+  const { p, applied } = await undoDelete(t, [line("/q"), ...jobs], [line("/q", "", local), newQueue[1]], false)
+  assert.match(p.text(), /Make these changes in the ACL tab.*Set the ACL of \/q.*\+ Everyone/)
+  assert.ok(!p.has("Add the jobs at the end"))
+  assert.deepEqual(applied, [])
 })
 
 test("an undo whose parent is missing offers to restore that", async (t) => {

@@ -108,6 +108,14 @@ export class Preview extends Plan {
     this.timer = window.setTimeout(() => this.load(), TYPING_MS)
   }
 
+  /** Awaits the reads of a preview that needs a leader, and says so in its place if there is none.
+   * @param {App["api"]} api @param {Promise<PreviewResult<T>>} result */
+  explainWait(api, result) {
+    /** @param {Problem} problem */
+    const onRetry = (problem) => fill(this.element, h("p", { role: "status" }, retryMessage(problem)))
+    return api.explainWait({ signal: this.making.signal, onRetry }, result)
+  }
+
   async load() {
     const { signal } = this.making
     /** @type {PreviewResult<T> | false} */

@@ -14,6 +14,9 @@ import { deleteOp, readStats, subtreeSize, localError, topmost } from "../../con
 import { count, plural, size } from "../../widgets/format.js"
 import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
 
+/** word is the text that the user must type, if any.
+ * @typedef {{items: DeleteTarget[], word: string, fits: boolean, undoable: boolean}} DeletePlan */
+
 // The longest name that the user is asked to type as confirmation.
 const NAME_LIMIT = 40
 // The most znodes that are searched for ephemerals.
@@ -88,7 +91,8 @@ export function deleteDialog(app, paths) {
   if (tops.includes("/")) return void app.shell.toast("The root cannot be deleted.")
   const box = curlBox()
   const confirmation = input("")
-  const preview = new Preview(summarize)
+  /** @type {Preview<DeletePlan>} */
+  const preview = new Preview(() => preview.explainWait(app.api, summarize()))
 
   async function summarize() {
     const items = await inspect(app, tops)
@@ -119,12 +123,12 @@ export function deleteDialog(app, paths) {
     return { content, value, onShown }
   }
 
-  /** @param {Action} action @param {{items: DeleteTarget[], word: string, fits: boolean, undoable: boolean}} plan */
+  /** @param {Action} action @param {DeletePlan} plan */
   async function run(action, { items: all, word, fits, undoable }) {
     rejectIf(confirmation, confirmation.value !== word && `Type ${word} to confirm.`)
     const { turn } = app.api
-    let copy = !undoable ? null : await readUndoEntry(app, all).catch(async (err) => {
-      await preview.refresh()
+    let copy = !undoable ? null : await app.api.explainWait(action, readUndoEntry(app, all)).catch(async (err) => {
+      if (!app.api.isLeaderless) await preview.refresh() // Without a leader, a new preview would fail too.
       throw err
     })
     if (action.signal.aborted) return
