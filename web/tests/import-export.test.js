@@ -170,6 +170,25 @@ test("a document does not inherit the destination of the export before it, whose
   assert.equal(p.control("To").value, "/at")
 })
 
+test("an import stops if a queue has been created since the preview", async (t) => {
+  const writes = []
+  let exists = false
+  const p = page(t, (method, url) => {
+    if (method !== "GET") writes.push(url.pathname)
+    if (url.pathname === "/v1/limits") return serverResponse(5, { txn_ops: 20, txn_bytes: 1000 })
+    if (!exists) return serverResponse(5, { status: 404, code: "no_node", path: "/at" }, { status: 404 })
+    if (url.pathname === "/v1/children/at") return serverResponse(5, { children: ["item-0000000005"], next: "" })
+    if (url.searchParams.has("count")) return serverResponse(5, { descendants: 0, bytes: 10 })
+    return serverResponse(5, JSON.stringify({ path: "/at", data: "old", mode: "persistent", encoding: "utf8" }) + "\n")
+  })
+  await openImport(p, line("/at"), line("/at/item-0000000000"))
+  exists = true
+  p.click("Import")
+  await settle()
+  assert.deepEqual(writes, [])
+  assert.match(p.text(), /The tree changed since the preview/)
+})
+
 test("an import asks before a job replaces or overtakes another, and can add it at the end", async (t) => {
   for (const waiting of ["item-0000000000", "item-0000000005"]) {
     await t.test(waiting, async (subtest) => {
