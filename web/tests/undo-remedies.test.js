@@ -33,9 +33,9 @@ async function undoDelete(t, deleted, existing, historyWorks) {
     applied.push(ops.map((op) => [op.op, op.path, op.data].filter(Boolean).join(" ")))
     return serverResponse(10, { results: [] })
   })
-  const entry = { trees: [deleted], zxid: 5, at: 0, epoch: 0 }
+  const entry = { trees: [deleted], zxid: 5, at: 0, epoch: 0, undone: t.mock.fn() }
   const error = await undo(p.app, newAction(), entry).catch((err) => err.message)
-  return { p, applied, error }
+  return { p, applied, error, entry }
 }
 
 test("an undo that meets a recreated root offers the history's undo, if that works", async (t) => {
@@ -56,6 +56,13 @@ test("an undo that meets a new job offers to add the deleted ones at the end", a
   p.click("Add the jobs at the end")
   await settle()
   assert.deepEqual(applied, [["check /q", "create /q/item- first", "create /q/item- second"]])
+})
+
+test("jobs cannot be added twice, although the value of their queue was not restored", async (t) => {
+  const { p, entry } = await undoDelete(t, [line("/q", "value"), ...jobs], newQueue, false)
+  p.click("Add the jobs at the end")
+  await settle()
+  assert.equal(entry.undone.mock.callCount(), 1)
 })
 
 test("an undo gives a recreated queue its ACL back together with its jobs", async (t) => {

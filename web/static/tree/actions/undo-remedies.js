@@ -115,7 +115,7 @@ async function restoreJobs({ app, entry, finish }) {
   async function run(action) {
     // The ACLs come last, because the old ones may not let the user create children.
     await txnWithRaises(app, action, [...checks, ...writes, ...aclWrites], raiseOps(created))
-    if (!changed.length) finish()
+    if (jobs.length || !changed.length) finish() // A second undo would add the jobs again.
     const renumbered = jobs.length ? `, with ${plural(jobs.length, "job")} under new numbers` : ""
     toastSuccess(app, `${plural(writes.length, "znode")} restored${renumbered}.`)
   }
