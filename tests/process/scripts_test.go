@@ -88,7 +88,9 @@ func TestScriptsWithOtherCurls(t *testing.T) {
 func TestTheRecipePagesWorkInOtherShells(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	for shell, options := range map[string]string{"busybox": "", "zsh": "-f -o extendedglob -o noclobber", "ksh93": "", "mksh": ""} {
+	// By default, zsh lowers the priority of background jobs, which starves them on a busy machine.
+	const zshOptions = "-f -o extendedglob -o noclobber -o no_bg_nice"
+	for shell, options := range map[string]string{"busybox": "", "zsh": zshOptions, "ksh93": "", "mksh": ""} {
 		t.Run(shell, func(t *testing.T) {
 			t.Parallel()
 			runRecipePages(t, scriptTools{curl: "curl", shell: shell}, bin, options)
