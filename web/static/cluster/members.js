@@ -29,7 +29,9 @@ function state(m) {
 /** Says why a cluster that awaits data serves no client. It returns "" for any other cluster. @param {Cluster} c */
 function awaitedData(c) {
   if (!c.awaiting_data) return ""
-  if (c.started_alone) return "This member serves no client, because it first started alone. 'holt status' names the remedy."
+  if (c.started_alone) {
+    return "This member serves no client, because it first started alone. 'holt status' names the remedy."
+  }
   const advice = c.awaiting_init
     ? "If it is new, run 'holt cluster init' once all members are running."
     : "Unless other members have the data, it needs a restore, an import or its seed."
