@@ -106,7 +106,13 @@ func TestTheRecipePagesWorkWithThePreviousRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer previous.Close()
-	runRecipePages(t, scriptTools{curl: "curl", shell: "dash"}, previous, "")
+	for _, page := range recipePages {
+		if page != "guides/queues-with-curl.md" { // It moves an item, which the previous release cannot do.
+			t.Run(filepath.Base(page), func(t *testing.T) {
+				runRecipePage(t, page, scriptTools{curl: "curl", shell: "dash"}, previous, "")
+			})
+		}
+	}
 }
 
 // runRecipePages runs the examples of each of recipePages against a new member of server.

@@ -45,6 +45,10 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "cmd/holt/delegate.go"), fmt.Appendf(nil, delegateServe, bin.Path), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// One test of each library gives an election an ACL at a znode without one, so it takes the upgrade step for that.
+	run(`cd tests/clients/testdata
+		sed -i '/client.elect(path, "secret", { acl/i await runHolt("acl", "set", path, "world:anyone:cdrwa");' client.test.js
+		sed -i '/client.elect(self.path, "secret", acl/i \        run_holt("acl", "set", self.path, "world:anyone:cdrwa")' test_client.py`)
 	// These are the names that the tests have in the previous release, which can differ from today's.
 	for suite, tests := range map[string][]string{
 		"./tests/process": {"TestTheExamplesOfTheManual", "TestShellRecipesFailSafely"},
@@ -53,8 +57,9 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 			"TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts",
 		},
 	} {
-		// That page prints that a put has kept the former TTL, which it now replaces.
-		const skip = " -skip TestTheExamplesOfTheManual/guides/writes.md"
+		// The first page prints that a put has kept the former TTL, which it now replaces. The second reads a backup,
+		// whose format the previous command does not know.
+		const skip = " -skip 'TestTheExamplesOfTheManual/guides/writes.md|TestTheExamplesOfTheManual/operations/backups.md'"
 		out := run("go test -vet=off -count=1 -v" + skip + " -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
 		for _, test := range tests {
 			if !strings.Contains(out, "--- PASS: "+test+" ") {
