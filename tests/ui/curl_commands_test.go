@@ -155,7 +155,7 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	p.Go(m.URL + "/ui/#/tree/app/moved")
 	p.Click("button", "Delete")
 	p.Within("dialog", "Delete a znode").See("Type moved to delete")
-	run(curlCommands(p)[0], "204")
+	run(curlCommands(p)[0], "200")
 	if _, err := m.Client().Stat(context.Background(), "/app/moved", client.Local); client.CodeOf(err) != client.NoNode {
 		t.Errorf("after the delete command, Stat(/app/moved) = %v, want no_node", err)
 	}

@@ -97,7 +97,8 @@ func TestEventsOpenWithTheRecentPast(t *testing.T) {
 		if r.URL.Path == "/v1/znodes/app/mode" {
 			valueReads.Add(1)
 		}
-		if strings.HasPrefix(r.URL.Path, "/v1/history") {
+		// If the stream reconnects and replays the live event, the view also reads its time, which is not recursive.
+		if strings.HasPrefix(r.URL.Path, "/v1/history") && r.URL.Query().Has("recursive") {
 			historyReads.Add(1)
 			select {
 			case <-release:

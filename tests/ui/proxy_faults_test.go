@@ -112,7 +112,8 @@ func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.Meth
 func (b *proxy) loseWrites() <-chan struct{} {
 	lost := make(chan struct{}, 1)
 	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
-		if !isWrite(r) || strings.HasSuffix(r.URL.Path, "/txn") { // The UI also uses transactions to read.
+		// The UI also uses transactions to read, but gives those no key.
+		if !isWrite(r) || strings.HasSuffix(r.URL.Path, "/txn") && r.Header.Get("Idempotency-Key") == "" {
 			return false
 		}
 		select {
