@@ -52,7 +52,11 @@ func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
 func runSuite(t *testing.T, server *harness.Binary, name string, args ...string) {
 	t.Helper()
 	requirePackages(t)
-	cmd := command(t, suiteEnvironment(t, server), name, args...)
+	env := suiteEnvironment(t, server)
+	if server != bin {
+		env = append(env, "TEST_PREVIOUS=1")
+	}
+	cmd := command(t, env, name, args...)
 	log := harness.NewLog(t, args[len(args)-1])
 	cmd.Stdout, cmd.Stderr = log, log
 	requireSuccess(t, "the test suite "+args[len(args)-1], cmd.Run())
