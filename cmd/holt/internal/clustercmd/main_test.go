@@ -1,0 +1,12 @@
+package clustercmd
+
+import (
+	"testing"
+
+	"holt/tests/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.ClearSettings()
+	m.Run()
+}
