@@ -65,7 +65,7 @@ func TestACLChangesOfEphemeralsShareOneSearch(t *testing.T) {
 	if got := aclChangeBytes(t, 1000, 1); got > 12*one { // Slices and maps grow in steps.
 		t.Errorf("eight times the ACLs allocate %d bytes, want at most 12 times %d", got, one)
 	}
-	if got := aclChangeBytes(t, 125, 10); got > 2*one {
-		t.Errorf("ten streams allocate %d bytes, want at most twice the %d of one", got, one)
+	if got := aclChangeBytes(t, 125, 10); got > 4*one { // The race detector adds allocations for each stream.
+		t.Errorf("ten streams allocate %d bytes, want at most four times the %d of one", got, one)
 	}
 }
