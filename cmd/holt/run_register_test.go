@@ -180,7 +180,8 @@ func TestAStoppingRegisterKeepsTheZnodeOfItsSuccessor(t *testing.T) {
 	e.start("holt register /web/a --data new -- sh program").Await("serving")
 	created := e.server.State().Tree.Get(znode.MustPath("/web/a"))
 	e.remove("healthy")
-	old.Await("the check failed: exit status 1")
+	// On a busy machine, the check may time out before it can find the file missing.
+	old.Await("deregistering /web/a because the check failed")
 	old.Signal(syscall.SIGTERM)
 	old.Exit()
 	if now := e.server.State().Tree.Get(znode.MustPath("/web/a")); now == nil || now.Data() != "new" || now.Stat() != created.Stat() {
@@ -192,12 +193,13 @@ func TestRegisterDeregistersOnlyAfterEnoughConsecutiveFailedChecks(t *testing.T)
 	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
-	// Checks 2, 3, 5 and 6 fail, and so do all from 8 on. A failed check exits with its number.
-	e.write("check", `echo >>count; n=$(($(wc -l <count))); case $n in 1|4|7) ;; *) exit $n;; esac`)
-	p := e.start("holt register /web/a --data up --check 'sh check' --check-every 500ms --check-failures 3 -- sh program")
+	// Only checks 1 and 4 succeed. A failed check exits with its number.
+	e.write("check", `echo >>count; n=$(($(wc -l <count))); case $n in 1|4) ;; *) exit $n;; esac`)
+	// The period is also the check's timeout, so it must let a shell start on a busy machine.
+	p := e.start("holt register /web/a --data up --check 'sh check' --check-every 3s --check-failures 3 -- sh program")
 	e.awaitData("/web/a", "up")
-	if status := p.Await(`check failed: (.*)\n`); status != "exit status 10" {
-		t.Errorf("deregistered after %q, want the tenth check", status)
+	if status := p.Await(`check failed: (.*)\n`); status != "exit status 7" {
+		t.Errorf("deregistered after %q, want the seventh check", status)
 	}
 	e.awaitData("/web/a", "(none)")
 }
