@@ -179,9 +179,14 @@ func TestAStoppingRegisterKeepsTheZnodeOfItsSuccessor(t *testing.T) {
 	e.awaitData("/web/a", "old")
 	e.start("holt register /web/a --data new -- sh program").Await("serving")
 	created := e.server.State().Tree.Get(znode.MustPath("/web/a"))
+	// On a busy machine, a check may time out at any moment, so only the latest verdict counts, whatever its reason.
+	isFailing := func() bool {
+		out := old.Output()
+		return strings.LastIndex(out, "the check failed") > strings.LastIndex(out, "the check succeeded")
+	}
+	processtest.Eventually(t, "the check of the first instance succeeds", func() bool { return !isFailing() })
 	e.remove("healthy")
-	// On a busy machine, the check may time out before it can find the file missing.
-	old.Await("deregistering /web/a because the check failed")
+	processtest.Eventually(t, "the check of the first instance fails", isFailing)
 	old.Signal(syscall.SIGTERM)
 	old.Exit()
 	if now := e.server.State().Tree.Get(znode.MustPath("/web/a")); now == nil || now.Data() != "new" || now.Stat() != created.Stat() {

@@ -31,7 +31,7 @@ func TestMetricsCountWritesSessionsAndStreams(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	follower := c.Followers()[0]
-	leaderChanges := follower.Metric("holt_raft_leader_changes_total")
+	elections := follower.Metric("holt_raft_elections_total")
 	done, forwarded := sum(t, c, `holt_writes_total{outcome="done"}`), samples(t, follower)["holt_forwarded_commands_total"]
 	f := c.Follow(0, "/v1/watch/a").Open()
 	for range 5 {
@@ -65,7 +65,7 @@ func TestMetricsCountWritesSessionsAndStreams(t *testing.T) {
 	}
 	// On a busy machine, the follower may have won an election, after which it has nothing to forward.
 	after := samples(t, follower)
-	if n := after["holt_forwarded_commands_total"] - forwarded; n < 8 && after["holt_raft_leader_changes_total"] == leaderChanges {
+	if n := after["holt_forwarded_commands_total"] - forwarded; n < 8 && after["holt_raft_elections_total"] == elections {
 		t.Errorf("the metrics count %v forwarded commands, want at least 8", n)
 	}
 	if n := sum(t, c, "holt_session_renewals_total"); n != 1 {
