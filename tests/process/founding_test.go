@@ -180,13 +180,18 @@ func testProvisioningOrder(t *testing.T, order, secret string) {
 	}
 
 	const remedy = "move its data directory aside"
+	// If the other hosts have a cluster, its leader soon claims the member, whose refusals then refer to holt doctor.
+	isClaimed := func(refusal string) bool { return order == "ssu" && strings.Contains(refusal, "formed a second cluster") }
 	for _, m := range early {
 		m.Ready().AwaitLog(remedy)
 		if status, _, body := m.Get("/v1/znodes/"); status != http.StatusServiceUnavailable ||
-			!strings.Contains(body, remedy) {
+			!strings.Contains(body, remedy) && !isClaimed(body) {
 			t.Errorf("a read at %s got %d %s, want 503 with the remedy", m.Name, status, body)
 		}
-		wantExit(t, 7, remedy, "cluster", "init", "--endpoints", m.URL)
+		status, out := holt(t, "cluster", "init", "--endpoints", m.URL)
+		if refused := status == 7 && strings.Contains(out, remedy) || status == 6 && isClaimed(out); !refused {
+			t.Errorf("holt cluster init at %s exited with %d and printed %q, want a refusal that leads to the remedy", m.Name, status, out)
+		}
 		for _, subcommand := range []string{"status", "doctor"} {
 			_, out := holt(t, subcommand, "--endpoints", m.URL)
 			if !strings.Contains(strings.Join(strings.Fields(out), " "), remedy) {
