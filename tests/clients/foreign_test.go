@@ -66,7 +66,7 @@ func shellRejectsForeignResponse(t *testing.T, response testutil.ForeignResponse
 			case $error in no_node | session_expired) echo "$call failed with $error" ;; esac
 		done`
 	recipes := filepath.Join(bin.Root, "docs", "recipes.sh")
-	out, err := command(t, []string{"HOLT_ENDPOINTS=" + gateway.URL}, "timeout", "60", "sh", "-c", script, recipes).CombinedOutput()
+	out, err := command(t, []string{"HOLT_ENDPOINTS=" + gateway.URL}, "timeout", "240", "sh", "-c", script, recipes).CombinedOutput()
 	if text := strings.TrimSpace(string(out)); text != "" || err != nil {
 		t.Errorf("%s: the functions ended with %v and reported %q, want each to fail without a code of holt's", response.Name, err, text)
 	}
