@@ -181,7 +181,9 @@ func testProvisioningOrder(t *testing.T, order, secret string) {
 
 	const remedy = "move its data directory aside"
 	// If the other hosts have a cluster, its leader soon claims the member, whose refusals then refer to holt doctor.
-	isClaimed := func(refusal string) bool { return order == "ssu" && strings.Contains(refusal, "formed a second cluster") }
+	isClaimed := func(refusal string) bool {
+		return order == "ssu" && strings.Contains(refusal, "formed a second cluster")
+	}
 	for _, m := range early {
 		m.Ready().AwaitLog(remedy)
 		if status, _, body := m.Get("/v1/znodes/"); status != http.StatusServiceUnavailable ||
